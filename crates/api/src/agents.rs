@@ -123,6 +123,9 @@ pub struct AgentHistory {
     pub agent: String,
     /// The agent with its labels, from the same state as the changes.
     pub record: Agent,
+    /// The present status and its reason in plain English, with a next step where there is one. The wording may change.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub explanation: Option<String>,
     /// The changes, oldest first.
     pub history: Vec<AgentTransition>,
     /// Whether the list starts with the registration of the agent.

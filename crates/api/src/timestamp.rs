@@ -57,6 +57,11 @@ impl ApiTimestamp {
         Timestamp::from_millis(u64::try_from(self.at.unix_timestamp_nanos() / 1_000_000).unwrap_or_default())
     }
 
+    /// Returns the form for a sentence, such as `2026-12-23 20:14:05 UTC`.
+    pub fn to_short_text(self) -> String {
+        Self { spelling: Spelling::Seconds, ..self }.to_string().replace('T', " ").replace('Z', " UTC")
+    }
+
     fn new(timestamp: Timestamp, spelling: Spelling) -> Self {
         let nanos = i128::from(timestamp.as_millis()) * 1_000_000;
         // Later timestamps come from wrong clocks, and the format has four digits for the year.

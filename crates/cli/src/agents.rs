@@ -2,7 +2,6 @@
 
 mod add_command;
 mod change;
-mod explanation;
 mod group_files;
 mod label;
 mod list;
@@ -17,6 +16,7 @@ mod selection;
 mod share;
 mod show;
 mod tokens;
+mod warnings;
 mod watch;
 
 use clap::Subcommand;

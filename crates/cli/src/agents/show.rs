@@ -5,9 +5,9 @@ use muster_api::received_field;
 use muster_api::wazuh::agents::Agent;
 use serde_json::json;
 
-use super::explanation::{explain, warnings};
 use super::label;
 use super::selection::AgentArgs;
+use super::warnings::warnings;
 use crate::output::{Column, Format, OutputArgs, cell, print, structured, table};
 
 /// Properties in the output.
@@ -41,9 +41,7 @@ pub(super) async fn run(args: &AgentArgs<OutputArgs>) -> anyhow::Result<()> {
     let agent = received_field!(response.clone(), record);
     let facts = &response.value;
     let text = match args.output.format {
-        Format::Table => {
-            description(&agent.value, &facts.history, facts.connection_closed == Some(true), &warnings(facts))
-        }
+        Format::Table => description(&agent.value, &facts.history, facts.explanation.as_deref(), &warnings(facts)),
         Format::Name => format!("{id}\n"),
         format => {
             let mut all = serde_json::to_value(&response)?;
@@ -58,9 +56,11 @@ pub(super) async fn run(args: &AgentArgs<OutputArgs>) -> anyhow::Result<()> {
 }
 
 /// Returns the explanation of the status, the warnings, the properties and the history, newest first.
-fn description(agent: &Agent, history: &[AgentTransition], is_closed: bool, warnings: &[String]) -> String {
+fn description(agent: &Agent, history: &[AgentTransition], explanation: Option<&str>, warnings: &[String]) -> String {
     let warnings: String = warnings.iter().map(|warning| cell(warning) + "\n\n").collect();
-    let explanation = cell(&explain(agent, history.last(), is_closed));
+    // Nodes of 0.7.0 send no explanation.
+    let explanation =
+        explanation.map_or_else(|| format!("{} is {}.", cell(&agent.name), cell(&agent.status)), |text| cell(&text));
     let properties: String = PROPERTIES.iter().map(|(name, cell)| format!("{name:<13}{}\n", cell(agent))).collect();
     let changes =
         if history.is_empty() { String::new() } else { format!("\n{}", table(history.iter().rev(), &HISTORY)) };
@@ -80,9 +80,13 @@ mod tests {
             { "index": 2, "epoch": 1, "at": "2027-01-15T09:00:00Z", "status": "disconnected", "reason": "shutdown" },
         ]);
         let history: Vec<AgentTransition> = serde_json::from_value(history).unwrap();
-        let text = description(&serde_json::from_value(agent).unwrap(), &history, false, &["Check it.".to_owned()]);
-        assert!(text.starts_with("web-07 has been disconnected since"), "{text}");
-        assert!(text.contains(".\n\nCheck it.\n\nid "), "{text}");
+        let text = description(
+            &serde_json::from_value(agent).unwrap(),
+            &history,
+            Some("It shut down."),
+            &["Check it.".to_owned()],
+        );
+        assert!(text.starts_with("It shut down.\n\nCheck it.\n\nid "), "{text}");
         assert!(text.contains("\ngroups       web\n"), "{text}");
         let changes = "\
 SINCE                 STATUS        NODE  REASON
@@ -97,12 +101,9 @@ SINCE                 STATUS        NODE  REASON
         let agent = json!({ "name": "web-07", "status": "pending", "node_name": "n", "labels": { "env": "prod" } });
         let at = "2027-01-15T08:00:00Z";
         let change = json!({ "index": 1, "epoch": 1, "at": at, "status": "active", "shown_status": "pending" });
-        let text = description(
-            &serde_json::from_value(agent).unwrap(),
-            &[serde_json::from_value(change).unwrap()],
-            false,
-            &[],
-        );
+        let text =
+            description(&serde_json::from_value(agent).unwrap(), &[serde_json::from_value(change).unwrap()], None, &[]);
+        assert!(text.starts_with("web-07 is pending.\n\nid "), "{text}");
         assert!(text.ends_with("pending  -     no keepalive yet\n") && !text.contains("active"), "{text}");
         assert!(text.contains("\nlabels       env=prod\n"), "{text}");
     }

@@ -1,5 +1,7 @@
 //! `GET /v1/agents/{agent_id}/history`
 
+mod explanation;
+
 use std::sync::Arc;
 
 use axum::extract::State;
@@ -53,10 +55,13 @@ fn respond(view: &View, agent: &AgentRef, at: Option<Timestamp>) -> Result<ApiRe
     });
     let staged_versions = staged_versions(record, control);
     let connection_closed = record.session.as_ref().and_then(|session| session.closed).map(|_| true);
+    let last_change = record.history.iter().next_back().map(convert);
     let record = with_labels(record, control);
+    let explanation = Some(explanation::explain(&record, last_change.as_ref(), connection_closed.is_some()));
     let body = AgentHistory {
         agent,
         record,
+        explanation,
         history,
         complete,
         connection_closed,

@@ -1,8 +1,7 @@
-//! Explains the status of an agent, and its problems with the next steps.
+//! Explains the status of an agent. The command line and the console show this text.
 
 use muster_api::ApiTimestamp;
-use muster_api::agents::{AgentHistory, AgentStagedVersion, AgentTransition};
-use muster_api::commands::Stage;
+use muster_api::agents::AgentTransition;
 use muster_api::wazuh::agents::Agent;
 
 /// Returns the status and its reason. `last_change` is the newest entry of the agent's history.
@@ -12,7 +11,8 @@ pub(super) fn explain(agent: &Agent, last_change: Option<&AgentTransition>, is_c
         [&agent.name, &agent.status, &agent.node_name].map(|text| text.as_deref().unwrap_or_default());
     let last_status = last_change.map(|change| change.status.as_str());
     let last_reason = last_change.and_then(|change| change.reason.as_deref());
-    let at = |time: Option<ApiTimestamp>| time.map_or_else(|| "an unknown time".to_owned(), short_time);
+    let at =
+        |time: Option<ApiTimestamp>| time.map_or_else(|| "an unknown time".to_owned(), ApiTimestamp::to_short_text);
     let has_no_node = matches!(node_name, "" | "unknown");
     let node = if has_no_node { "its node" } else { node_name };
     match (status, agent.status_code.unwrap_or_default()) {
@@ -63,103 +63,11 @@ pub(super) fn explain(agent: &Agent, last_change: Option<&AgentTransition>, is_c
     }
 }
 
-/// Returns a paragraph for each problem of an agent, and for group files that are on their way.
-pub(super) fn warnings(facts: &AgentHistory) -> Vec<String> {
-    let conflict = facts.warnings.key_conflict.as_ref().map(|conflict| {
-        format!(
-            "Duplicate key: another host at {} uses this agent's key, and was last refused at {}. This is usually a \
-             clone: stop the agent there, empty its client.keys, and start it again.",
-            conflict.refused_peer,
-            short_time(conflict.last_refused_at)
-        )
-    });
-    let refused = facts.warnings.refused_files.as_ref().map(|files| match files.part.as_str() {
-        "merged.mg" => "The agent could not unpack its group files. Check its disk space and ossec.log.".to_owned(),
-        part => format!(
-            "The agent rejected the <{part}> section, and still runs its previous configuration. Fix the agent.conf of \
-             its groups."
-        ),
-    });
-    let collector = (facts.warnings.stopped_collector == Some(true)).then(|| {
-        "Its log collector is not responding, so it collects no logs. See ossec.log on its host for the cause. Fix the \
-         agent.conf of its groups, or restart the agent."
-            .to_owned()
-    });
-    let stopped = facts.warnings.stopped_by_command.map(|command| {
-        format!(
-            "It stopped for the restart of command {command}, and did not return. See ossec.log on its host for the cause, \
-             and start the agent there."
-        )
-    });
-    let outstanding = facts.outstanding_files.map(|files| {
-        if !files.overdue {
-            return "It has not reported its new group files yet.".to_owned();
-        }
-        format!(
-            "Its group files have been out of sync since {}, so it runs its previous configuration. The cluster keeps retrying. \
-             On its host, check the free disk space and that the agent can write to etc/shared. See its ossec.log for the cause.",
-            short_time(files.since)
-        )
-    });
-    [stopped, conflict, collector, refused, outstanding]
-        .into_iter()
-        .flatten()
-        .chain(facts.staged_versions.iter().map(staged))
-        .collect()
-}
-
-/// Returns what a staged version of one of its groups means for an agent.
-fn staged(staged: &AgentStagedVersion) -> String {
-    let AgentStagedVersion { group, version, command, stage } = staged;
-    let effect = match stage {
-        Some(Stage::Held) => "The agent keeps the previous version until the rollout reaches it.",
-        Some(Stage::Sent) => "It is the agent's turn, and it has not reported the new files yet.",
-        Some(Stage::Acknowledged) => "The agent has the new files. It can confirm them after the soak time.",
-        Some(Stage::Confirmed) => "The agent has confirmed it.",
-        Some(Stage::Failed | Stage::Unproven | Stage::Expired) => "It has failed for this agent.",
-        _ => "The agent is not part of the rollout, and gets the version if it succeeds.",
-    };
-    format!("Version {version} of group {group} is staged. {effect} Details: muster commands show {command}")
-}
-
-/// Shortens a timestamp of the API such as `2026-12-23T20:14:05+00:00`.
-fn short_time(time: ApiTimestamp) -> String {
-    let time = time.to_string();
-    let time = time.trim_end_matches("+00:00").trim_end_matches('Z');
-    format!("{} UTC", time.split('.').next().unwrap_or(time).replace('T', " "))
-}
-
 #[cfg(test)]
 mod tests {
     use serde_json::json;
 
     use super::*;
-
-    #[test]
-    fn files_that_are_not_accepted_have_a_next_step() {
-        let text = |field: &str, fact| {
-            let mut facts = json!({ "agent": "001", "history": [], "record": {}, "complete": true, "index": 1 });
-            facts[field] = fact;
-            warnings(&serde_json::from_value(facts).unwrap()).concat()
-        };
-        let outstanding =
-            |overdue| text("outstanding_files", json!({ "since": "2026-12-23T20:00:00Z", "overdue": overdue }));
-        assert_eq!(outstanding(false), "It has not reported its new group files yet.");
-        assert!(outstanding(true).starts_with("Its group files have been out of sync since 2026-12-23 20:00:00 UTC"));
-        let refused = text("refused_files", json!({ "part": "localfile", "sum": "0" }));
-        assert!(refused.contains("rejected the <localfile> section"), "{refused}");
-        assert!(text("stopped_collector", json!(true)).starts_with("Its log collector is not responding"));
-        assert!(text("stopped_by_command", json!(17)).starts_with("It stopped for the restart of command 17"));
-        assert_eq!(text("own_name", json!("web")), "");
-    }
-
-    #[test]
-    fn a_staged_version_says_whether_the_agent_has_it() {
-        let text = |stage| staged(&AgentStagedVersion { group: "web".to_owned(), version: 4, command: 17, stage });
-        assert!(text(Some(Stage::Held)).starts_with("Version 4 of group web is staged. The agent keeps the previous"));
-        assert!(text(Some(Stage::Acknowledged)).contains("has the new files"));
-        assert!(text(None).contains("is not part of") && text(None).ends_with("muster commands show 17"));
-    }
 
     #[test]
     fn every_status_has_a_reason() {
