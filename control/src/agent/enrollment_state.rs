@@ -31,6 +31,9 @@ pub struct EnrollmentState {
     /// `Some(true)` if the agent may have got its key without credentials, else `None`.
     #[n(6)]
     pub is_anonymous: Option<bool>,
+    /// Groups to which an operator has assigned an anonymous agent. It has joined its other groups on its own word.
+    #[n(7)]
+    pub assigned_groups: Option<Vec<GroupName>>,
 }
 
 /// A key that an agent may still have, because it has not used the new one yet.
@@ -83,6 +86,31 @@ impl Agent {
 
     pub(crate) fn mark_anonymous(&mut self) {
         self.change_enrollment(|state| state.is_anonymous = Some(true));
+    }
+
+    /// Returns whether the agent is a manual member on more than its own word: it had credentials, or an operator has
+    /// assigned it.
+    pub(crate) fn is_trusted_member(&self, group: &GroupName) -> bool {
+        self.is_manual_member(group) && (!self.is_anonymous() || self.assigned_groups().contains(group))
+    }
+
+    /// Records that an operator has assigned the agent to a group.
+    pub(crate) fn note_assignment(&mut self, group: &GroupName) {
+        if self.is_anonymous() && !self.assigned_groups().contains(group) {
+            self.change_enrollment(|state| state.assigned_groups.get_or_insert_default().push(group.clone()));
+        }
+    }
+
+    /// Removes the records of assignments to groups that the agent has left.
+    pub(crate) fn prune_assignments(&mut self) {
+        let kept = Vec::from_iter(self.assigned_groups().iter().filter(|group| self.groups.contains(group)).cloned());
+        if kept.len() < self.assigned_groups().len() {
+            self.change_enrollment(|state| state.assigned_groups = Some(kept).filter(|kept| !kept.is_empty()));
+        }
+    }
+
+    fn assigned_groups(&self) -> &[GroupName] {
+        self.enrollment.as_deref().and_then(|state| state.assigned_groups.as_deref()).unwrap_or_default()
     }
 
     /// Returns the groups with secrets that the agent has not joined because it enrolled without credentials.

@@ -103,7 +103,7 @@ impl Control {
             Ok(selected) => selected,
             Err(refusal) => return Outcome::Refused(refusal),
         };
-        let is_member = |id: &AgentId| self.agents.get(*id).is_some_and(|agent| agent.is_manual_member(&assign.group));
+        let is_member = |id: &AgentId| self.agents.get(*id).is_some_and(|agent| agent.is_trusted_member(&assign.group));
         let changed = selected.0.iter().copied().filter(|id| assign.replace || !is_member(id));
         if let Err(refusal) = self.reserve_updates(changed, context) {
             return Outcome::Refused(refusal);
@@ -116,7 +116,7 @@ impl Control {
             if assign.replace && !agent.manual_groups().all(is_kept) {
                 return Err(Refusal::GroupsProtected);
             }
-            if !assign.replace && agent.is_manual_member(&assign.group) {
+            if !assign.replace && agent.is_trusted_member(&assign.group) {
                 return Err(Refusal::AlreadyMember);
             }
             if !assign.replace && agent.groups.len() >= GROUPS_LIMIT && !agent.groups.contains(&assign.group) {
@@ -128,8 +128,12 @@ impl Control {
                     if assign.replace {
                         groups.clear();
                     }
-                    groups.push(assign.group.clone());
+                    // A member on its own word keeps the order of its groups.
+                    if !groups.contains(&assign.group) {
+                        groups.push(assign.group.clone());
+                    }
                 });
+                agent.note_assignment(&assign.group);
             });
             Ok(())
         }))

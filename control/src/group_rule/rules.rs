@@ -207,6 +207,7 @@ impl GroupRules {
         kept.sort_unstable();
         agent.set_automatic_groups(Vec::new());
         change(agent.groups.make_mut());
+        agent.prune_assignments();
         // An agent waits for the default group only while it has no other group.
         let is_awaited = |group: &&GroupName| !group.is_default() && !agent.groups.contains(group);
         let default = (agent.groups.is_empty() && self.fallback_group(agent).is_none()).then(GroupName::default_group);

@@ -161,8 +161,8 @@ codes! {
     AlreadyMember = 1751, "The agent is already in this group", "Leave it out";
     /// The change would remove the agent from a group that the caller may not change.
     GroupsProtected = 1752, "The agent is in a group whose members may not be changed", "Ask for the permission on its other groups";
-    /// The members of a rule would get a secret. Wazuh has no such rules and not this code.
-    SecretForRule = 1795, "The files hold a secret, and agents are members only by the rule of the group", "Assign these agents to the group first, or use another group";
+    /// Agents that are members on their own word would get a secret. Wazuh does not have this code.
+    SecretForUntrusted = 1795, "The files hold a secret, and agents have joined the group by its rule or without a password", "Check the members and assign them to the group, or use another group";
     /// A rollout skips the agent. Wazuh has no maintenance windows and not this code.
     WindowsConflict = 1796, "The maintenance windows of the agent's groups are never open together", "Change its groups or their windows, or override the windows";
     /// The default group cannot have a rule. Wazuh has no such rules and not this code.
@@ -346,7 +346,7 @@ impl From<Refusal> for ErrorCode {
             Refusal::GroupRule(GroupRuleRefusal::DefaultGroup) => Self::RuleOfDefaultGroup,
             Refusal::GroupRule(GroupRuleRefusal::Full | GroupRuleRefusal::LongPatterns) => Self::TooManyObjects,
             Refusal::GroupRule(GroupRuleRefusal::AutomaticMember) => Self::AutomaticMember,
-            Refusal::GroupRule(GroupRuleRefusal::Secret) => Self::SecretForRule,
+            Refusal::GroupRule(GroupRuleRefusal::Secret) => Self::SecretForUntrusted,
             Refusal::Ruleset(refusal) => refusal.into(),
             Refusal::Migration(_) => Self::CannotMigrate,
             // Refusals of changes that only nodes propose.

@@ -24,10 +24,10 @@ pub enum GroupRuleRefusal {
     #[n(3)]
     #[error("the rules of all groups may have 1000 conditions, and ~ counts once for every 64 bytes: shorten a value")]
     LongPatterns,
-    /// The files would give a secret to agents that only the rule has selected.
+    /// The files would give a secret to agents that are members only on their own word.
     #[n(4)]
     #[error(
-        "the files hold a secret, and agents are members only by the rule: assign them to the group first, or use another group"
+        "the files hold a secret, and agents have joined the group by its rule or without a password: check the members and assign them to the group, or use another group"
     )]
     Secret,
 }

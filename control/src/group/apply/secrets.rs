@@ -22,16 +22,14 @@ impl Control {
         }
     }
 
-    /// Refuses the first secret of a group while its rule has added members. They would get the secret on their own
-    /// word, and without the group they would lose its other settings.
+    /// Refuses the first secret of a group while agents are members on their own word: by its rule, or by an enrollment
+    /// without credentials. Without the group they would lose its other settings, so an operator has to decide.
     pub(super) fn check_first_secret(&self, group: &GroupName, edits: &Edits) -> Result<(), GroupRuleRefusal> {
-        let may_have_members = self.group_rules.get(group).is_some() || self.group_rules.checked_agents().is_some();
         let mut members = self.agents.in_group(group).filter_map(|id| self.agents.get(id));
         let is_refused = self.level >= FeatureLevel::V0_8
-            && may_have_members
             && !self.group_rules.has_secrets(group)
             && edits.values().flatten().any(|content| holds_secret(content))
-            && members.any(|agent| agent.automatic_groups().contains(group));
+            && members.any(|agent| !agent.is_trusted_member(group));
         if is_refused { Err(GroupRuleRefusal::Secret) } else { Ok(()) }
     }
 }

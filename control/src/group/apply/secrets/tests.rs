@@ -80,6 +80,41 @@ fn first_secret_is_refused_while_a_rule_has_members() {
 }
 
 #[test]
+fn first_secret_is_refused_for_anonymous_members() {
+    let refused = Outcome::Refused(GroupRuleRefusal::Secret.into());
+    let mut script = with_cloud(FeatureLevel::NEWEST);
+    let both = vec![cloud(), GroupName::default_group()];
+    let request = |name, groups| EnrollAgent { groups, is_anonymous: Some(true), ..enrollment(name) };
+    let named = connect(&mut script, request("named", both.clone()));
+    let unnamed = connect(&mut script, request("unnamed", Vec::new()));
+    connect(&mut script, EnrollAgent { groups: both.clone(), ..enrollment("trusted") });
+    assert_eq!(upload(&mut script, cloud(), SECRET), refused);
+    assert_eq!(upload(&mut script, cloud(), PLAIN), Outcome::Done);
+
+    assign(&mut script, named, cloud());
+    script.control = script.control.restored();
+    assert_eq!(*script.agent(named).groups, both, "the assignment keeps the order");
+    assert_eq!(upload(&mut script, cloud(), SECRET), Outcome::Done);
+    for agent in [unnamed, named] {
+        assert_eq!(upload(&mut script, GroupName::default_group(), SECRET), refused, "each group counts by itself");
+        assign(&mut script, agent, GroupName::default_group());
+    }
+    assert_eq!(upload(&mut script, GroupName::default_group(), SECRET), Outcome::Done);
+}
+
+#[test]
+fn assignment_ends_with_the_membership() {
+    let mut script = with_cloud(FeatureLevel::NEWEST);
+    let agent = connect(&mut script, EnrollAgent { is_anonymous: Some(true), ..enrollment("web") });
+    assign(&mut script, agent, GroupName::default_group());
+    let agents = AgentSet::Only(vec![agent]);
+    script.apply(Change::AssignGroup(AssignGroup { agents, group: cloud(), replace: true }));
+    unassign(&mut script, agent);
+    let refused = Outcome::Refused(GroupRuleRefusal::Secret.into());
+    assert_eq!(upload(&mut script, GroupName::default_group(), SECRET), refused, "it has only fallen back");
+}
+
+#[test]
 fn members_of_a_rule_keep_their_secrets_in_an_upgrade() {
     let mut script = with_cloud(FeatureLevel::V0_7);
     select_all(&mut script);
