@@ -224,7 +224,7 @@ keywords! {
         Succeeded = "succeeded",
         /// Some deliveries failed, and others succeeded.
         PartlyFailed = "partly_failed",
-        /// Deliveries failed, and none succeeded.
+        /// Deliveries failed, and none succeeded. Or no selected agent could get the command.
         Failed = "failed",
         /// No delivery failed, but the command was stopped, or all its agents were removed. Or a later change took over
         /// its staged version.

@@ -1,6 +1,6 @@
 //! Commands that roll out a staged version of a group.
 
-use anyhow::ensure;
+use anyhow::{bail, ensure};
 use muster_api::commands::{
     self as api, Command, CommandConfiguration, CommandDeliveries, CommandDelivery, RollbackProgress, StopCause,
     WaitReason,
@@ -102,8 +102,8 @@ fn awaited_lines(command: &Command) -> String {
 /// Reports the end of the command, or that it [`awaits_members`].
 ///
 /// # Errors
-/// Fails with [`RolledBack`]. Fails with [`Unconfirmed`] if the version was superseded, has failed for some agents, or waits
-/// without any confirmation.
+/// Fails with [`RolledBack`]. Fails with [`Unconfirmed`] if the version was superseded, has failed for some agents, or is still
+/// staged.
 pub(super) fn verdict(command: &Command, configuration: &CommandConfiguration) -> anyhow::Result<()> {
     let (name, id) = (name(configuration), command.id);
     if let Some(cause) = &command.stopped_by {
@@ -121,9 +121,7 @@ pub(super) fn verdict(command: &Command, configuration: &CommandConfiguration) -
         eprintln!("{}the command continues: muster commands show {id}", awaited_lines(command));
         let confirmed = command.count(&api::Stage::Confirmed) as usize;
         ensure!(failures == 0, Unconfirmed(format!("{name} is still staged, and has failed for {}", agents(failures))));
-        ensure!(confirmed > 0, Unconfirmed(format!("{name} is still staged, and no agent has confirmed it yet")));
-        eprintln!("{name} is still staged, not current; {} confirmed it", agents(confirmed));
-        return Ok(());
+        bail!(Unconfirmed(format!("{name} is still staged, not current; {} confirmed it", agents(confirmed))));
     }
     ensure!(failures == 0, Unconfirmed(format!("{name} is current, but failed for {}", agents(failures))));
     match command.count(&api::Stage::Cancelled) {
@@ -170,9 +168,9 @@ mod tests {
     }
 
     #[test]
-    fn a_wait_for_absent_members_succeeds_only_with_proof() {
+    fn version_that_is_still_staged_is_no_success() {
         let at = "2027-01-15T08:00:00.000Z";
-        for (confirmed, failures, is_ok) in [(1, 0, true), (0, 0, false), (1, 1, false)] {
+        for (confirmed, failures) in [(1, 0), (0, 0), (1, 1)] {
             let command: Command = serde_json::from_value(json!({
                 "id": 17, "kind": "configuration", "selector": {}, "issued_at": at, "send_before": at, "revision": 17,
                 "state": "running", "waiting": { "reason": "offline_agents", "needed": 9 }, "finished": false,
@@ -181,7 +179,7 @@ mod tests {
             }))
             .unwrap();
             assert!(awaits_members(&command) && awaited_lines(&command).contains(&format!("{at}, unless at least 9")));
-            assert_eq!(verdict(&command, command.configuration.as_ref().unwrap()).is_ok(), is_ok);
+            assert!(verdict(&command, command.configuration.as_ref().unwrap()).unwrap_err().is::<Unconfirmed>());
         }
         assert!(!ended(json!("superseded"), 0).unwrap_err().is::<RolledBack>());
     }

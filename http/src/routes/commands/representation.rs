@@ -136,7 +136,7 @@ impl<'a> ReadableCommand<'a> {
                 (false, 0) => CommandOutcome::Succeeded,
                 (false, _) => CommandOutcome::PartlyFailed,
             }
-        } else if self.count(Stage::is_failure) > 0 {
+        } else if self.count(Stage::is_failure) > 0 || self.command.deliveries.is_empty() {
             if has_success { CommandOutcome::PartlyFailed } else { CommandOutcome::Failed }
         } else if self.count(|stage| stage == Stage::Cancelled) > 0 && (is_stopped || !has_success) {
             CommandOutcome::Cancelled

@@ -33,6 +33,17 @@ async fn each_listed_agent_is_accepted_or_refused_individually() {
 }
 
 #[tokio::test]
+async fn restart_of_only_offline_agents_has_failed() {
+    let server = Server::start().await;
+    server.disconnected("gone", 1).await;
+    let restart = server.send("PUT /agents/restart?agents_list=001").await;
+    let id = restart.header("muster-command").unwrap();
+    let shown = server.send(&format!("GET /v1/commands/{id}")).await;
+    assert_eq!(shown.json()["command"]["outcome"], "failed", "{shown:?}");
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn restarting_all_reaches_active_agents_and_hides_the_others() {
     let server = Server::start().await;
     let empty = server.send("PUT /agents/restart").await;

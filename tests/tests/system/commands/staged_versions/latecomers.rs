@@ -58,7 +58,7 @@ async fn offline_group_is_not_approved_by_one_agent() {
 
     let file = tempfile::NamedTempFile::new().expect("a file");
     fs::write(&file, OLD).expect("a file");
-    run(&cluster, &format!("groups configure default {} --staged --soak 1s --yes", file.path().display()), 0).await;
+    run(&cluster, &format!("groups configure default {} --staged --soak 1s --yes", file.path().display()), 1).await;
     let staging = api.get("/v1/groups/default/staging").await.expect("the node responds");
     assert_eq!((staging.body["version"].as_u64(), reached(&present, OLD)), (Some(2), 1), "it stays staged");
 
