@@ -186,11 +186,11 @@ impl Host {
         }
     }
 
-    /// Also refuses a change with which analysisd ignores a rule. Wazuh's own operations accept it, as a manager does.
+    /// Also refuses a change with which analysisd ignores a rule.
     async fn judge(&mut self, ruleset: &Ruleset, trial: &RulesetTrial) -> io::Result<(Verdict, Vec<String>)> {
         let tried = self.load_trial(ruleset, trial).await?;
         let (warnings, recorded) = (self.trial_warnings.clone(), self.disk.lock().await.record.warnings.clone());
-        if tried.0 != Verdict::Accepted || trial.is_strict || newly_ignored(&warnings, &recorded).is_none() {
+        if tried.0 != Verdict::Accepted || newly_ignored(&warnings, &recorded).is_none() {
             return Ok(tried);
         }
         // Stock managers ignore some rules. Only a reload of the present files shows which, unless the node has caused one.

@@ -232,8 +232,8 @@ async fn host_checks_its_own_files_and_returns_warnings() {
     ] {
         assert_eq!(site.try_here(vec![edit]).await.0, Verdict::Refused(refusal));
     }
-    let (verdict, warnings) = site.try_here(vec![write("rules/a.xml", IGNORED), write("lists/other", "a")]).await;
-    assert_eq!((verdict, warnings.len(), &warnings[2][..]), (Verdict::Accepted, 3, WARNING));
+    let (verdict, warnings) = site.try_here(vec![write("rules/a.xml", "a"), write("lists/other", "a")]).await;
+    assert_eq!((verdict, warnings.len()), (Verdict::Accepted, 2));
     assert!(
         warnings[0].contains("<list>etc/lists/other</list>") && warnings[1].contains("skips line 1"),
         "{warnings:?}"
@@ -241,13 +241,15 @@ async fn host_checks_its_own_files_and_returns_warnings() {
 }
 
 #[tokio::test]
-async fn push_with_an_ignored_rule_is_refused() {
-    let (mut site, analysisd) = Site::start();
-    site.uses_wazuh_api = false;
-    let refused = site.try_here(vec![write("rules/a.xml", IGNORED)]).await;
-    assert_eq!(refused, (Verdict::Refused(RulesetRefusal::Invalid), vec![WARNING.to_owned()]));
-    assert!(!site.home.path().join("etc/rules/a.xml").exists() && !analysisd.daemon().rules.contains(IGNORED));
-    assert!(!site.host.may_use_trial());
+async fn change_with_an_ignored_rule_is_refused() {
+    for uses_wazuh_api in [false, true] {
+        let (mut site, analysisd) = Site::start();
+        site.uses_wazuh_api = uses_wazuh_api;
+        let refused = site.try_here(vec![write("rules/a.xml", IGNORED)]).await;
+        assert_eq!(refused, (INVALID, vec![WARNING.to_owned()]));
+        assert!(!site.home.path().join("etc/rules/a.xml").exists() && !analysisd.daemon().rules.contains(IGNORED));
+        assert!(!site.host.may_use_trial());
+    }
 }
 
 #[tokio::test]

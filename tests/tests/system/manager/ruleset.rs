@@ -89,10 +89,12 @@ impl Site {
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_valid_change_reaches_a_host_that_was_down() {
     let mut site = Site::start().await;
-    let (first, second) = tokio::join!(site.upload("a.xml", "a "), site.upload("b.xml", IGNORED));
-    assert_eq!((&first.1["error"], &second.1["warnings"]), (&json!(0), &json!([WARNING])), "{first:?} {second:?}");
+    let (first, second) = tokio::join!(site.upload("a.xml", "a "), site.upload("b.xml", "b "));
+    assert_eq!((&first.1["error"], &second.1["error"]), (&json!(0), &json!(0)), "{first:?} {second:?}");
+    let (_, ignored) = site.upload("c.xml", IGNORED).await;
+    assert!(ignored["error"] == 1 && ignored.to_string().contains(WARNING), "{ignored}");
     site.until_states(["loaded", "loaded"]).await;
-    assert_eq!([site.rules(0), site.rules(1)], [(); 2].map(|()| format!("a {IGNORED}local ")));
+    assert_eq!([site.rules(0), site.rules(1)], ["a b local "; 2]);
 
     let (_, refused) = site.upload("c.xml", BAD).await;
     let error = &refused["data"]["failed_items"][0]["error"];
