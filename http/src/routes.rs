@@ -202,6 +202,7 @@ fn own_operations() -> Routes {
         .may_fail(&[ProblemKind::OutcomeUnknown])
         .add(api::security::RenewToken, security::renewal::renew)
         .add(api::security::EndLogin, security::renewal::end)
+        .add(api::security::ChangeOwnPassword, security::own_password::change)
         .add(api::security::GetSecuritySettings, security::strict_permissions::show)
         .add(api::security::SetSecuritySettings, security::strict_permissions::change)
         .add(api::security::api_keys::ListApiKeys, security::api_keys::list)

@@ -16,7 +16,7 @@ mod users;
 
 use std::collections::BTreeSet;
 
-use crate::base::{Action, Refusal, SecurityRefusal};
+use crate::base::{Action, Refusal, SecurityRefusal, UserId};
 use crate::control::{ApplyContext, Control};
 use crate::log::Outcome;
 use crate::security::{
@@ -44,6 +44,9 @@ impl Control {
         let done = match change {
             SecurityChange::CreateUser(name, hash) => security.create_user(name, hash, context).map(one),
             SecurityChange::SetPassword(user, hash) => security.set_password(*user, hash, context).map(one),
+            SecurityChange::SetOwnPassword(user, hash, keeps_keys) => {
+                security.set_own_password(*user, hash, *keeps_keys, context).map(one)
+            }
             SecurityChange::SetRunAs(user, allow) => security.set_run_as(*user, *allow, context).map(one),
             SecurityChange::RemoveUsers(users) => security.remove_users(users.as_deref(), context),
             SecurityChange::Rehash(rehash) => return security.rehash(rehash, context).into(),
@@ -88,12 +91,16 @@ impl Control {
             }
         };
         let own = api_keys::password_user(context).and_then(|name| self.user(name)).map(|user| user.id);
-        let with_new_password = match (&done, change) {
-            (Ok(_), SecurityChange::SetPassword(user, _)) => vec![*user],
-            (Ok(result), SecurityChange::Import(_)) => import::users_with_new_password(result).collect(),
+        let is_other = |user: &UserId| own != Some(*user);
+        let with_revoked_keys = match (&done, change) {
+            (Ok(_), SecurityChange::SetPassword(user, _)) if is_other(user) => vec![*user],
+            (Ok(_), SecurityChange::SetOwnPassword(user, _, false)) => vec![*user],
+            (Ok(result), SecurityChange::Import(_)) => {
+                import::users_with_new_password(result).filter(is_other).collect()
+            }
             _ => Vec::new(),
         };
-        for user in with_new_password.into_iter().filter(|user| own != Some(*user)) {
+        for user in with_revoked_keys {
             self.revoke_join_tokens(Some(user), context);
         }
         done.map_or_else(Outcome::Refused, Outcome::Security)

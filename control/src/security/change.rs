@@ -87,6 +87,10 @@ pub enum SecurityChange {
     /// Adds the user of a person with this [subject](crate::User::sso_subject), at the first single sign-on.
     #[n(32)]
     AddSsoUser(#[n(0)] UserName, #[n(1)] ShortText),
+    /// Sets the password hash of the author, which needs no permission. With `true`, its API keys and join tokens stay
+    /// valid. The proposer has checked the current password: a newer one would have revoked the author's token.
+    #[n(33)]
+    SetOwnPassword(#[n(0)] UserId, #[n(1)] ShortText, #[n(2)] bool),
 }
 levels! { enum SecurityChange {
     FIRST: CreateUser(a, b), SetPassword(a, b), SetRunAs(a, b), RemoveUsers(a), Rehash(a), CreateRole(a),
@@ -95,7 +99,8 @@ levels! { enum SecurityChange {
         LinkPolicies(a, b, c), UnlinkPolicies(a, b), LinkRules(a, b), UnlinkRules(a, b), RevokeAll, Configure(a),
         Import(a), Reconfigure(a);
     SECURITY_HARDENING: SetStrictPermissions(a);
-    V0_3: AddSsoUser(a, b)
+    V0_3: AddSsoUser(a, b);
+    V0_8: SetOwnPassword(a, b, c)
 } }
 
 /// See [`SecurityChange::Rehash`].

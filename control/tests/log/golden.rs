@@ -31,6 +31,7 @@ mod node_maintenance;
 mod notifications;
 mod outages;
 mod overview;
+mod own_password;
 mod package_downloads;
 mod polling;
 mod problems;
@@ -489,6 +490,7 @@ fn changes_written_by_earlier_versions_keep_their_meaning() {
         (ruleset::GOLDEN, ruleset::changes()),
         (security::GOLDEN, security::changes()),
         (sessions::GOLDEN, sessions::changes()),
+        (own_password::GOLDEN, own_password::changes()),
         (sso::GOLDEN, sso::changes()),
         (maintenance::GOLDEN, maintenance::changes()),
         (manager_restarts::GOLDEN, manager_restarts::changes()),

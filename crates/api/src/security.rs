@@ -13,6 +13,8 @@ operations! {
     RenewToken: POST "/v1/token" -> RenewedToken;
     /// Ends the caller's login, with all its tokens. Other logins of the user stay.
     EndLogin: DELETE "/v1/token" -> Confirmation;
+    /// Changes the caller's password, and ends its logins. It needs no permission.
+    ChangeOwnPassword: PUT "/v1/password" with OwnPassword -> Confirmation;
     /// Returns the security settings that only muster has.
     GetSecuritySettings: GET "/v1/security/config" -> SecuritySettings;
     /// Turns strict permissions on or off.
@@ -26,6 +28,26 @@ pub struct RenewedToken {
     pub token: String,
     /// Log index of the state that was read.
     pub index: u64,
+}
+
+/// The body of `PUT /v1/password`.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct OwnPassword {
+    /// Present password of the caller. A wrong one counts as a failed login.
+    pub current_password: String,
+    /// New password.
+    pub new_password: String,
+    /// Whether the caller's API keys and join tokens stay valid. A caller that has valid API keys must set it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keep_api_keys: Option<bool>,
+}
+
+/// Leaves out the passwords.
+impl std::fmt::Debug for OwnPassword {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("OwnPassword").field("keep_api_keys", &self.keep_api_keys).finish_non_exhaustive()
+    }
 }
 
 /// Security settings that only muster has.

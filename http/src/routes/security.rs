@@ -11,6 +11,7 @@ mod me;
 pub(crate) mod object_json;
 pub(crate) mod object_kind;
 mod objects;
+pub(super) mod own_password;
 pub(crate) mod password_policy;
 pub(crate) mod permission_catalog;
 mod policies;

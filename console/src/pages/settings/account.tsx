@@ -2,7 +2,6 @@
 
 import { h } from "preact";
 import { change, get } from "../../api/client";
-import { can } from "../../api/permissions";
 import type { Me } from "../../api/schema";
 import { policiesInWords } from "../../api/security";
 import { endInAllTabs } from "../../api/session";
@@ -11,7 +10,7 @@ import { ask } from "../../ui/kit/confirmation";
 import { PageHeader } from "../../ui/kit/page_header";
 import { Live } from "../../ui/live";
 import { Panel } from "../../ui/parts";
-import { PasswordButton } from "../../ui/settings/password";
+import { OwnPasswordButton } from "../../ui/settings/password";
 import { Setting } from "../../ui/settings/setting";
 
 export function AccountPage(): JSX.Element {
@@ -24,15 +23,13 @@ export function AccountPage(): JSX.Element {
     );
 }
 
-function account({ id, username, roles }: Me): JSX.Element {
+function account({ username, roles }: Me): JSX.Element {
     const isSso = isSsoUser(username);
-    const setsPassword = can("security:update") && !isSso;
-    const whyNot = isSso ? "Your password is managed by your identity provider." : "You do not have permission to change your password. Ask an administrator.";
     return (
         <Panel title={username}>
             <Setting title={`Roles: ${roles.map((role) => role.name).join(", ") || "none"}`} text={policiesInWords(roles.flatMap((role) => role.policies.map(({ policy }) => policy)))} />
-            <Setting title="Password" text={setsPassword ? "Changing your password logs you out everywhere." : whyNot}>
-                {setsPassword ? <PasswordButton label="Change password" id={id} name={username} isOwn /> : null}
+            <Setting title="Password" text={isSso ? "Your password is managed by your identity provider." : "Changing your password logs you out everywhere."}>
+                {isSso ? null : <OwnPasswordButton label="Change password" />}
             </Setting>
             <Setting title="Logins" text="Use this if you are still logged in on another machine.">
                 <button type="button" class="danger" onClick={() => endLogins(username)}>Log out everywhere</button>

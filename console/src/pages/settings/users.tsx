@@ -13,7 +13,7 @@ import { Badge } from "../../ui/parts";
 import { FormButton } from "../../ui/settings/form";
 import { LinkPicker } from "../../ui/settings/link_picker";
 import { Listing } from "../../ui/settings/listing";
-import { isPasswordReady, NO_PASSWORD, PasswordButton, passwordFields } from "../../ui/settings/password";
+import { isPasswordReady, NO_PASSWORD, OwnPasswordButton, PasswordButton, passwordFields } from "../../ui/settings/password";
 import { BuiltInMark, RemoveButton, WithSecurity } from "../../ui/settings/security_page";
 
 export function UsersPage(): JSX.Element {
@@ -54,7 +54,7 @@ function row(user: User, security: Security): JSX.Element {
             <td class="right">
                 <span class="actions">
                     {isEditable && !isBuiltIn(user) && security.roles.length > 0 ? <EditRoles user={user} security={security} /> : null}
-                    {setsPassword ? <PasswordButton label="Password" id={id} name={name} isOwn={isMe(user)} /> : null}
+                    {setsPassword ? (isMe(user) ? <OwnPasswordButton label="Password" /> : <PasswordButton id={id} name={name} />) : null}
                     {isBuiltIn(user) || isMe(user) ? null : <RemoveButton kind="user" name={name} effect={removal} remove={remove} />}
                 </span>
             </td>

@@ -117,7 +117,7 @@ fn security(change: &SecurityChange, names: Names<'_>) -> (&'static str, String)
     let only_for = |source: Option<RuleSource>| source.map_or_else(String::new, |one| format!(" for {}", one.as_str()));
     match change {
         SecurityChange::CreateUser(name, _) | SecurityChange::AddSsoUser(name, _) => ("create_user", name.to_string()),
-        SecurityChange::SetPassword(id, _) => ("set_password", user(id)),
+        SecurityChange::SetPassword(id, _) | SecurityChange::SetOwnPassword(id, _, _) => ("set_password", user(id)),
         SecurityChange::SetRunAs(id, may) => ("set_run_as", format!("{} {may}", user(id))),
         SecurityChange::RemoveUsers(users) => ("remove_users", named_or_all(users.as_deref(), user)),
         SecurityChange::Rehash(rehash) => ("rehash", rehash.user.to_string()),

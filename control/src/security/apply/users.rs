@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::api_keys::password_user;
 use super::{Changed, OBJECTS_LIMIT, each};
 use crate::base::{Action, Refusal, SecurityRefusal, ShortText, UserId, UserName};
 use crate::control::ApplyContext;
@@ -43,6 +44,24 @@ impl Security {
         self.check_is_local(id)?;
         let changed = self.change_user(id, context, |user| user.password_hash = hash.clone())?;
         self.revoke_keys_after_reset(id, context);
+        Ok(changed)
+    }
+
+    pub(super) fn set_own_password(
+        &mut self,
+        id: UserId,
+        hash: &ShortText,
+        keeps_keys: bool,
+        context: &ApplyContext,
+    ) -> Changed {
+        if password_user(context).and_then(|name| self.user(name)).is_none_or(|author| author.id != id) {
+            return Err(Refusal::Denied(Action::SecurityUpdate));
+        }
+        self.check_is_local(id)?;
+        let changed = self.change_user(id, context, |user| user.password_hash = hash.clone())?;
+        if !keeps_keys {
+            self.remove_api_keys(|key| key.owner_id == id);
+        }
         Ok(changed)
     }
 

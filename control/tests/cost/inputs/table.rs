@@ -164,6 +164,7 @@ fn security_changes() -> Vec<Input> {
         S::CreateUser(..) => S::CreateUser(user(NEW), text(0)),
         S::AddSsoUser(..) => S::AddSsoUser(parse("sso/new"), text(0)),
         S::SetPassword(..) => S::SetPassword(USER, text(1)),
+        S::SetOwnPassword(..) => S::SetOwnPassword(UserId::new(1), text(1), false),
         S::Rehash(_) => S::Rehash(Rehash { user: user(0), from: text(0), to: text(1) }),
         S::SetRunAs(..) => S::SetRunAs(USER, true),
         S::RemoveUsers(_) => S::RemoveUsers(Some(others(f, UserId::new))),

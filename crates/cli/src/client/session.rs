@@ -20,6 +20,18 @@ pub(crate) struct Session {
 }
 
 impl Session {
+    /// Returns the password of the login, also while its token is valid.
+    ///
+    /// # Errors
+    /// Fails if there is neither a password nor a terminal.
+    pub(crate) fn current_password(&mut self) -> anyhow::Result<String> {
+        anyhow::ensure!(
+            self.credentials.token.is_none(),
+            "this command needs a login with a password, not MUSTER_TOKEN"
+        );
+        Ok(self.credentials.password()?.reveal().to_owned())
+    }
+
     pub(super) fn new(credentials: Credentials, saved: Option<SavedLogin>) -> Self {
         Self { credentials, saved, has_outer_space: false, reports_outages: false, is_interrupted: false }
     }

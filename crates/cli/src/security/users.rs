@@ -4,10 +4,13 @@ use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
 use clap::{Args, Subcommand};
+use muster_api::client::Frontend as _;
+use muster_api::security::{ChangeOwnPassword, OwnPassword};
 use muster_api::wazuh::login::GetMe;
 use muster_api::wazuh::security::{
     ChangeUser, ChangedUser, CreateUser, LinkRoles, ListUsers, NewUser, RemoveUsers, SetRunAs, UnlinkRoles, User,
 };
+use serde_json::json;
 
 use crate::client::{CommonArgs, ListArgs, items, names};
 use crate::input::{Secret, password_file};
@@ -41,6 +44,8 @@ pub enum UsersCommand {
     /// Changes a user's password. The user has to log in again. Setting another user's password also revokes their API
     /// keys.
     SetPassword(SetPasswordArgs),
+    /// Changes your own password, which needs no permission. You have to log in again.
+    ChangePassword(ChangePasswordArgs),
     /// Replaces a user's roles. The user has to log in again.
     SetRoles(SetRolesArgs),
     /// Turns `run_as` on or off for a user. This setting allows logins with an authorization context, which the Wazuh
@@ -71,6 +76,21 @@ pub struct SetPasswordArgs {
     /// Name of the user.
     #[arg(value_name = "NAME")]
     name: String,
+    #[command(flatten)]
+    password: NewPasswordArgs,
+    #[command(flatten)]
+    common: CommonArgs,
+}
+
+/// Arguments of `muster users change-password`.
+#[derive(Debug, Args)]
+pub struct ChangePasswordArgs {
+    /// Revoke your API keys and join tokens. Use this if the password may be stolen.
+    #[arg(long)]
+    revoke_api_keys: bool,
+    /// Keep your API keys and join tokens, so that scripts continue to work.
+    #[arg(long, conflicts_with = "revoke_api_keys")]
+    keep_api_keys: bool,
     #[command(flatten)]
     password: NewPasswordArgs,
     #[command(flatten)]
@@ -136,6 +156,7 @@ pub async fn run(command: &UsersCommand) -> anyhow::Result<()> {
         UsersCommand::List(args) => list(args).await,
         UsersCommand::Create(args) => create(args).await,
         UsersCommand::SetPassword(args) => set_password(args).await,
+        UsersCommand::ChangePassword(args) => change_password(args).await,
         UsersCommand::SetRoles(args) => set_roles(args).await,
         UsersCommand::RunAs(args) => run_as(args).await,
         UsersCommand::Remove(args) => {
@@ -175,6 +196,18 @@ async fn set_password(args: &SetPasswordArgs) -> anyhow::Result<()> {
     let change = ChangedUser { password: Some(args.password.read(&args.name)?.reveal().to_owned()) };
     items::affected(client.send_once(ChangeUser::request(id, &change)).await?)?;
     report(&args.common, "changed", id, &args.name)
+}
+
+async fn change_password(args: &ChangePasswordArgs) -> anyhow::Result<()> {
+    let mut client = args.common.cluster.log_in().await?;
+    let name = client.frontend().user().to_owned();
+    let change = OwnPassword {
+        current_password: client.frontend().current_password()?,
+        new_password: args.password.read(&name)?.reveal().to_owned(),
+        keep_api_keys: (args.keep_api_keys || args.revoke_api_keys).then_some(args.keep_api_keys),
+    };
+    client.send_once(ChangeOwnPassword::request(&change)).await?;
+    args.common.output.print(&json!({ "name": name }), &format!("changed: {name}\n"))
 }
 
 async fn set_roles(args: &SetRolesArgs) -> anyhow::Result<()> {

@@ -384,6 +384,15 @@ fn groups_and_users_are_changed_and_the_changes_are_visible() {
     user.output(&format!("users set-password wazuh --new-password-file new-password {cluster} {other}"));
     user.output(&list("new-password"));
     assert!(user.error(&list("data/passwords.toml"), 1).contains("wrong password for wazuh"));
+
+    fs::write(path("third-password"), "Third-horse-9\n").expect("a file");
+    fs::set_permissions(path("third-password"), PermissionsExt::from_mode(0o600)).expect("its permissions");
+    let login = |file: &str| format!("{cluster} --user wazuh --password-file {file}");
+    user.output(&format!("api-keys create deploy --allow agent:read {}", login("new-password")));
+    let change = format!("users change-password --new-password-file third-password {}", login("new-password"));
+    assert!(user.error(&change, 1).contains("your API keys: deploy"));
+    user.output(&format!("{change} --revoke-api-keys"));
+    assert!(!user.output(&format!("api-keys list {}", login("third-password"))).contains("deploy"));
 }
 
 #[test]

@@ -203,7 +203,7 @@ async fn identify(app: &App, log_in @ LogIn { address, parts }: &LogIn) -> Resul
     }
     let view = with_lasting_key(app.replica(), app.read(Consistency::Linearizable).await?).await;
     view.control.signing_key().ok_or_else(Problem::not_initialized)?; // until then, every password would seem wrong
-    let user = check_password(app, *address, parts, &view.control).await.cloned();
+    let user = check_password(app, *address, basic(&parts.headers), &view.control).await.cloned();
     app.metrics.login(user.is_ok());
     if let Err(problem) = &user {
         app.audit.record(log_in.failure(&view.control, problem)).await;
@@ -235,13 +235,12 @@ fn issue(
 }
 
 /// Checks the user name and the password. The check takes the same time for unknown users and wrong passwords.
-async fn check_password<'a>(
+pub(super) async fn check_password<'a>(
     app: &App,
     address: IpAddr,
-    parts: &Parts,
+    credentials: Option<(String, String)>,
     control: &'a Control,
 ) -> Result<&'a User, Problem> {
-    let credentials = basic(&parts.headers);
     let name = credentials.as_ref().and_then(|(name, _)| name.parse::<UserName>().ok());
     let login = Login::new(address, name.clone());
     app.throttle.attempt(&login, Instant::now())?;

@@ -7,6 +7,7 @@ use muster_api::Items;
 use muster_api::wazuh::security::{ChangedUser, NewUser, User};
 use muster_control::{Action, Resource, SecurityChange, UserId, UserName};
 
+use super::own_password::{check_has_no_keys, password_user};
 use super::{change_one, named};
 use crate::app::App;
 use crate::extract::body::{Json, NoBody};
@@ -54,8 +55,12 @@ pub(in crate::routes) async fn change(
 ) -> Result<ApiResponse<Items<User>>, Problem> {
     let user = UserId::new(number);
     let password = named(&app, &writer, password, ObjectKind::User.id(number)).await?;
-    writer.authorize(&app, Action::SecurityUpdate, Resource::User(user)).await?;
+    let caller = writer.read(&app).await?;
+    caller.authorize(Action::SecurityUpdate, Resource::User(user))?;
     check_password(&password)?;
+    if let Some(own) = password_user(&caller).filter(|own| own.id == user) {
+        check_has_no_keys(&caller, own)?;
+    }
     let change = SecurityChange::SetPassword(user, app.hash(password).await?);
     // With an idempotency key, the log contains a checksum of the request. It must not reveal the password. Without the
     // password, a second change would look like a repetition of the first one, and have no effect.

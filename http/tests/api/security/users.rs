@@ -130,3 +130,39 @@ async fn run_as_is_enabled_by_a_flag() {
     assert_refused(&server.send("PUT /security/users/2/run_as?allow_run_as=1").await, 400, None, "no boolean");
     server.stop().await;
 }
+
+#[tokio::test]
+async fn reader_changes_its_password_with_the_current_one() {
+    let server = Server::start().await;
+    let token = server.user_with("reader", &[("allow", &["agent:read"], &["agent:id:*"])]).await;
+    for (current, status) in [("Wrong.Password.3", 403), (USER.1, 200), (PASSWORD, 401)] {
+        let body = json!({"current_password": current, "new_password": PASSWORD});
+        let response = server.send_json_as(&token, "PUT /v1/password", body).await;
+        assert_eq!(response.status, status, "{response:?}");
+    }
+    assert_eq!(
+        [log_in_with(&server, "reader", USER.1).await, log_in_with(&server, "reader", PASSWORD).await],
+        [401, 200]
+    );
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn own_new_password_needs_a_choice_about_api_keys() {
+    for (keeps, status) in [(true, 200), (false, 401)] {
+        let server = Server::start().await;
+        let (_, key) = server.api_key("deploy", "1d", json!({"actions": ["*:*"]})).await;
+        let mut body = json!({"current_password": USER.1, "new_password": PASSWORD});
+        for (line, body) in
+            [("PUT /v1/password", body.clone()), ("PUT /security/users/1", json!({"password": PASSWORD}))]
+        {
+            let response = server.send_json(line, body).await;
+            assert!(response.status == 409 && response.text.contains("deploy"), "{line}: {response:?}");
+        }
+        body["keep_api_keys"] = json!(keeps);
+        assert_eq!(server.send_json_as(&key, "PUT /v1/password", body.clone()).await.status, 403);
+        assert_eq!(server.send_json("PUT /v1/password", body).await.status, 200);
+        assert_eq!(server.send_as(&key, "GET /agents").await.status, status);
+        server.stop().await;
+    }
+}

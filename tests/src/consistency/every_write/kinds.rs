@@ -271,6 +271,7 @@ mod tests {
         ("POST /security/user/authenticate", LOGIN),
         ("POST /security/user/authenticate/run_as", LOGIN),
         ("POST /v1/token", LOGIN),
+        ("PUT /v1/password", "it replaces the password with which the scenario logs in"),
         ("POST /v1/cluster/join-tokens", LOGIN),
         ("POST /v1/cluster/join", "a repeated step has no further effect"),
         ("PUT /cluster/analysisd/reload", MANAGER),

@@ -44,7 +44,9 @@ impl Transition<'_> {
             SecurityChange::CreateRole(name) => created(SubjectKind::Role, name.as_str()),
             SecurityChange::CreatePolicy(name, _) => created(SubjectKind::Policy, name.as_str()),
             SecurityChange::CreateRule(name, _, _) => created(SubjectKind::Rule, name.as_str()),
-            SecurityChange::SetPassword(user, _) | SecurityChange::SetRunAs(user, _) => vec![User(*user)],
+            SecurityChange::SetPassword(user, _)
+            | SecurityChange::SetOwnPassword(user, _, _)
+            | SecurityChange::SetRunAs(user, _) => vec![User(*user)],
             SecurityChange::RenameRole(role, _) => vec![Role(*role)],
             SecurityChange::ChangePolicy(policy, _, _) => vec![Policy(*policy)],
             SecurityChange::ChangeRule(rule, _, _, _) => vec![Rule(*rule)],
@@ -84,7 +86,13 @@ impl Transition<'_> {
         let refused = result.map_or(&[][..], |result| &result.refused);
         let is_skipped = |id: ObjectId| refused.iter().any(|refused| refused.object == id);
         own.context.add(ids, |id| AuditSubject { is_skipped: is_skipped(id), ..self.names.object(id) });
-        if matches!(change, SecurityChange::SetPassword(..) | SecurityChange::RevokeAll | SecurityChange::Import(_)) {
+        if matches!(
+            change,
+            SecurityChange::SetPassword(..)
+                | SecurityChange::SetOwnPassword(..)
+                | SecurityChange::RevokeAll
+                | SecurityChange::Import(_)
+        ) {
             self.add_revoked_keys(own);
         }
     }

@@ -148,6 +148,24 @@ fn password_reset_by_someone_else_revokes_the_keys() {
 }
 
 #[test]
+fn own_password_needs_no_permission_and_can_revoke_keys() {
+    for keeps_keys in [true, false] {
+        let (mut script, other, other_key) = cluster(FeatureLevel::NEWEST);
+        let reader = script.user_with("reader", &[("allow", &["agent:read"], &["agent:id:*"])]);
+        script.pass(5_000);
+        let (key, login) = (script.api_key("reader", ALL), script.author("reader"));
+        let hash = ShortText::truncated("$argon2id$new");
+        let own = |user| Change::Security(SecurityChange::SetOwnPassword(user, hash.clone(), keeps_keys));
+        let denied = Outcome::Refused(crate::base::Refusal::Denied(Action::SecurityUpdate));
+        assert_eq!(script.apply(own(other).with_author(login.clone())), denied);
+        assert_eq!(script.apply(own(reader).with_author(key.clone())), denied);
+        script.apply(own(reader).with_author(login.clone()));
+        assert_eq!(script.control.security().user_with_id(reader).unwrap().password_hash, hash);
+        assert_eq!([&login, &key, &other_key].map(|author| is_valid(&script, author)), [false, keeps_keys, true]);
+    }
+}
+
+#[test]
 fn revocation_of_all_tokens_includes_the_keys() {
     let replace =
         |cause| Change::ReplaceSigningKey(ReplaceSigningKey { signing_key: SigningKey { pkcs8: vec![2] }, cause });
