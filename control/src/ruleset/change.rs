@@ -71,6 +71,11 @@ impl FileKind {
         }
     }
 
+    /// Returns the action that writes them.
+    pub const fn update_action(self) -> Action {
+        self.write_actions().0
+    }
+
     /// Returns the actions that write and that delete them.
     const fn write_actions(self) -> (Action, Action) {
         match self {

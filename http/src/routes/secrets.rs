@@ -1,30 +1,44 @@
-//! Masks the credentials in the files of a group, unless the caller may change this group.
+//! Masks the credentials in the files of groups and of the ruleset, unless the caller may change these files.
 //!
 //! Such a file must never come back: it would replace the credentials on all agents. So every upload is checked.
 //! [`muster_control::secrets`] defines what a secret is.
 
-use muster_control::secrets::{MASK, is_secret_name, is_value, masked, masked_line};
-use muster_control::{Action, FileContent, GroupName, Resource, Scope};
+use muster_control::secrets::{MASK, holds_secret, is_secret_name, is_value, masked, masked_line};
+use muster_control::{Action, FileContent, FileKind, GroupName, Resource, Scope};
 use serde_json::Value;
 
 use crate::extract::read_context::ReadContext;
 
-/// The groups whose credentials a caller may see.
+/// The groups and the parts of the ruleset whose credentials a caller may see.
 #[derive(Clone)]
-pub(super) struct SecretAccess(Scope);
+pub(super) struct SecretAccess {
+    groups: Scope,
+    ruleset: Vec<FileKind>,
+}
 
 impl SecretAccess {
     pub(super) fn of(caller: &ReadContext) -> Self {
-        Self(caller.scope(Action::GroupUpdateConfig))
+        let may_update = |kind: &FileKind| caller.authorize(kind.update_action(), Resource::Nothing).is_ok();
+        let ruleset = FileKind::ALL.into_iter().filter(may_update).collect();
+        Self { groups: caller.scope(Action::GroupUpdateConfig), ruleset }
     }
 
     pub(super) fn includes(&self, group: &GroupName) -> bool {
-        self.0.allows(Resource::Group(group))
+        self.groups.allows(Resource::Group(group))
     }
 
     /// Returns a file of a group as the caller may see it. The cost is linear in its size.
     pub(super) fn show(&self, group: &GroupName, content: &FileContent) -> FileContent {
         if self.includes(group) { content.clone() } else { without_secrets(content) }
+    }
+
+    pub(super) fn includes_ruleset(&self, kind: FileKind) -> bool {
+        self.ruleset.contains(&kind)
+    }
+
+    /// Like [`SecretAccess::show`], for a file of the ruleset.
+    pub(super) fn show_ruleset(&self, kind: FileKind, content: &FileContent) -> FileContent {
+        if self.includes_ruleset(kind) { content.clone() } else { without_secrets(content) }
     }
 }
 
@@ -36,7 +50,7 @@ pub(super) fn without_secrets(content: &FileContent) -> FileContent {
 /// An uploaded file has the mask in place of a secret.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "line {line} has {MASK} in place of a credential: enter the real value, or download the file as a user who may change the group"
+    "line {line} has {MASK} in place of a credential: enter the real value, or download the file as a user who may change it"
 )]
 pub(super) struct MaskedUpload {
     line: usize,
@@ -50,21 +64,33 @@ pub(super) fn check_unmasked(content: &[u8]) -> Result<(), MaskedUpload> {
     masked_line(content).map_or(Ok(()), |line| Err(MaskedUpload { line }))
 }
 
-/// Masks the credentials in the configuration that an agent reports.
-pub(super) fn mask_configuration(value: &mut Value) {
-    mask_json(value, is_secret_name, false);
+/// Like [`check_unmasked`], for a file that replaces one of the ruleset. Rules may match the mask in logs, so it is refused
+/// only where it would overwrite a secret.
+///
+/// # Errors
+/// If the stored file has secrets and no mask, and the new one has a mask.
+pub(super) fn check_keeps_secrets(stored: &[u8], content: &[u8]) -> Result<(), MaskedUpload> {
+    match check_unmasked(content) {
+        Err(error) if holds_secret(stored) && masked_line(stored).is_none() => Err(error),
+        _ => Ok(()),
+    }
 }
 
-/// Masks each text and number whose field has a secret name, and the secrets inside other texts, such as commands.
-pub(super) fn mask_json(value: &mut Value, is_secret: fn(&str) -> bool, has_secret_name: bool) {
+/// Masks the credentials in the configuration that an agent reports, or in the rules that a manager lists.
+pub(super) fn mask_configuration(value: &mut Value) {
+    mask_json(value, |name, _| is_secret_name(name), "");
+}
+
+/// Masks each text and number that `is_secret` selects by the name of its field and its text. Also masks the secrets inside
+/// other texts, such as commands.
+pub(super) fn mask_json(value: &mut Value, is_secret: fn(&str, &str) -> bool, name: &str) {
     match value {
-        Value::Object(fields) => {
-            fields.iter_mut().for_each(|(name, value)| mask_json(value, is_secret, is_secret(name)))
-        }
-        Value::Array(items) => items.iter_mut().for_each(|item| mask_json(item, is_secret, has_secret_name)),
+        Value::Object(fields) => fields.iter_mut().for_each(|(name, value)| mask_json(value, is_secret, name)),
+        Value::Array(items) => items.iter_mut().for_each(|item| mask_json(item, is_secret, name)),
         Value::String(text) if !is_value(text) => {}
-        Value::String(_) | Value::Number(_) if has_secret_name => *value = Value::String(MASK.to_owned()),
-        Value::String(text) => mask_text(text),
+        Value::String(text) if !is_secret(name, text) => mask_text(text),
+        Value::Number(_) if !is_secret(name, "") => {}
+        Value::String(_) | Value::Number(_) => *value = Value::String(MASK.to_owned()),
         _ => {}
     }
 }

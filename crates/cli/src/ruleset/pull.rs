@@ -3,11 +3,12 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use cap_std::ambient_authority;
 use cap_std::fs::Dir;
 use clap::Args;
 use muster_api::ruleset::GetRulesetFile;
+use muster_control::secrets::masked_line;
 use muster_control::{RulesetFile, RulesetPath};
 use serde_json::json;
 
@@ -54,10 +55,11 @@ pub(super) async fn run(args: &PullArgs) -> anyhow::Result<()> {
         let is_free = args.overwrite || directory.symlink_metadata(path.as_str()).is_err();
         ensure!(is_free, "nothing was written: {} differs from the cluster, --overwrite replaces it", target.display());
         let content = client.bytes(GetRulesetFile::request(path.as_str())).await?;
-        ensure!(
-            RulesetFile::checksum_of(&content) == file.sha256,
-            "nothing was written: {path} has changed, try again"
-        );
+        if RulesetFile::checksum_of(&content) != file.sha256 {
+            ensure!(masked_line(&content).is_some(), "nothing was written: {path} has changed, try again");
+            let action = path.kind().update_action().as_str();
+            bail!("nothing was written: {path} holds a secret, which only users with {action} can read");
+        }
         downloads.push((path, content));
     }
     for (path, content) in &downloads {

@@ -3,25 +3,33 @@
 //! The difference of a file has no context lines, because these can contain any secret of the user.
 
 use std::fmt::Write;
+use std::io::{self, IsTerminal as _};
 
 use muster_manager::setup::{AccessChange, Account, Attributes, FileChange, Plan, changed_lines};
 
 use crate::config::shared_settings::accepted_keys::ALL_KEYS;
 
-/// Parts of the names of options in `ossec.conf` whose values are not shown. The operator must see `<extra_args>`,
-/// because root runs them.
+/// Parts of the names of options in `ossec.conf` whose values are not shown.
 const SECRET_NAMES: [&str; 6] = ["key", "options", "password", "secret", "token", "url"];
 
 /// Returns the changes and notes of a plan.
+///
+/// Root runs the `<extra_args>` of active responses, so an operator at a terminal must see all of them. Any other output may
+/// be a log, and gets none of them.
 pub(crate) fn text(plan: &Plan) -> String {
     let access: String = plan.access.iter().map(access).collect();
     let notes: String = plan.notes.iter().map(|note| format!("note: {note}\n")).collect();
-    let parts = plan.files.iter().map(file).chain([access, notes]).filter(|part| !part.is_empty());
+    let parts = plan
+        .files
+        .iter()
+        .map(|change| file(change, io::stdout().is_terminal()))
+        .chain([access, notes])
+        .filter(|part| !part.is_empty());
     let text: String = parts.map(|part| part + "\n").collect();
     text.replace(|character: char| character.is_control() && !"\n\t".contains(character), "\u{fffd}")
 }
 
-fn file(change: &FileChange) -> String {
+fn file(change: &FileChange, shows_arguments: bool) -> String {
     let state = match (&change.before, &change.after) {
         (None, _) => format!(" (new, {})", owner_and_mode(change.attributes)),
         (_, None) => " (removed)".to_owned(),
@@ -37,7 +45,7 @@ fn file(change: &FileChange) -> String {
     let [old_bytes, new_bytes] = [&before, &after].map(|text| text.lines().map(str::as_bytes).collect::<Vec<_>>());
     let is_xml = [&before, &after].iter().any(|text| text.trim_start_matches('\u{feff}').trim_start().starts_with('<'))
         || change.path.ends_with("ossec.conf");
-    let [old_shown, new_shown] = [&before, &after].map(|text| without_secrets(text, is_xml));
+    let [old_shown, new_shown] = [&before, &after].map(|text| without_secrets(text, is_xml, shows_arguments));
     for (removed, added) in changed_lines(&old_bytes, &new_bytes) {
         let _ = writeln!(text, "@@ line {}{}", removed.start + 1, section(&old[..removed.start]));
         old_shown[removed].iter().for_each(|line| _ = writeln!(text, "-{line}"));
@@ -59,11 +67,12 @@ fn section(lines: &[&str]) -> String {
 }
 
 /// Returns the lines of an XML or TOML file, without the values that may be secrets.
-fn without_secrets(text: &str, is_xml: bool) -> Vec<String> {
+fn without_secrets(text: &str, is_xml: bool, shows_arguments: bool) -> Vec<String> {
     // Attributes do not count, or another host could hide any element from the operator.
     let is_secret = |tag: &str| {
         let name = tag.split_whitespace().next().unwrap_or_default();
-        !name.starts_with(['/', '!']) && SECRET_NAMES.iter().any(|part| name.contains(part))
+        (name == "extra_args" && !shows_arguments)
+            || (!name.starts_with(['/', '!']) && SECRET_NAMES.iter().any(|part| name.contains(part)))
     };
     let element = |part: &str| match part.split_once('>') {
         Some((tag, value)) if is_secret(tag) && !tag.ends_with('/') && !value.trim().is_empty() => {
@@ -109,8 +118,15 @@ mod tests {
     use super::*;
 
     fn shown(before: &str, after: &str) -> String {
+        shown_at(false, before, after)
+    }
+
+    fn shown_at(is_terminal: bool, before: &str, after: &str) -> String {
         let (before, after) = (Some(before.into()), Some(after.into()));
-        file(&FileChange { path: "file".into(), before, after, attributes: Attributes::own(0), is_secret: false })
+        file(
+            &FileChange { path: "file".into(), before, after, attributes: Attributes::own(0), is_secret: false },
+            is_terminal,
+        )
     }
 
     #[test]
@@ -120,9 +136,10 @@ mod tests {
     }
 
     #[test]
-    fn arguments_that_root_will_run_are_always_shown() {
+    fn arguments_for_root_are_shown_only_at_a_terminal() {
         for line in ["<extra_args key=\"\">-rf /</extra_args>", "<extra_args>url=a://b -rf / @c</extra_args>"] {
-            assert!(shown("", line).contains(line));
+            assert!(shown_at(true, "", line).contains(line));
+            assert!(!shown("", line).contains("-rf"));
         }
     }
 

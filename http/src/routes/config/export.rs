@@ -17,7 +17,7 @@ const BLOCK: usize = 512;
 /// Returns the pieces of the archive. It shares the contents of files with the state.
 ///
 /// # Errors
-/// If the format cannot express a path.
+/// If the format cannot express a path, or if the caller may not see the secrets in a file of the ruleset.
 pub(super) fn archive(
     control: &Control,
     parts: BTreeSet<ConfigPart>,
@@ -34,6 +34,13 @@ pub(super) fn archive(
         if is_ignored(&path) || (!secrets && holds_secret(&content)) {
             manifest.exclude.insert(path);
             continue;
+        }
+        if let Location::Ruleset(file) = &location
+            && !access.includes_ruleset(file.kind())
+            && holds_secret(&content)
+        {
+            let action = file.kind().update_action().as_str();
+            return Err(Problem::forbidden(format!("{path} holds a secret, so its export needs {action}")));
         }
         let content =
             if let Location::GroupFile(group, _) = &location { access.show(group, &content) } else { content };

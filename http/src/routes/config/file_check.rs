@@ -1,18 +1,25 @@
 //! Checks of the files that a plan writes.
 
 use muster_api::config::Location;
-use muster_control::{FileKind, GroupFiles, RulesetFiles, list_entry};
+use muster_control::{FileContent, FileKind, GroupFiles, RulesetFiles, list_entry};
 use muster_wazuh::agent_conf::{AgentConf, Cause, ReadError, Severity, is_empty_file, read_elements};
 
 use super::findings::{Findings, Place};
-use crate::routes::secrets::check_unmasked;
+use crate::routes::secrets::{check_keeps_secrets, check_unmasked};
 
-/// Checks a new content. With `force`, an `agent.conf` that agents reject has only warnings.
-pub(super) fn check(location: &Location, content: &[u8], force: bool, findings: &mut Findings) {
-    let place = Place::of(location);
-    if let Location::GroupFile(..) = location
-        && let Err(error) = check_unmasked(content)
-    {
+/// Checks the content that replaces an old one. With `force`, an `agent.conf` that agents reject has only warnings.
+pub(super) fn check(
+    location: &Location,
+    (old, content): (Option<&[u8]>, &FileContent),
+    force: bool,
+    findings: &mut Findings,
+) {
+    let (place, content) = (Place::of(location), &content[..]);
+    let masks = match location {
+        Location::GroupFile(..) => check_unmasked(content),
+        _ => check_keeps_secrets(old.unwrap_or_default(), content),
+    };
+    if let Err(error) = masks {
         return findings.error(place.finding(error));
     }
     let limit = match location {

@@ -247,7 +247,7 @@ impl Planner<'_> {
         (old, new): (Option<&FileContent>, Option<&FileContent>),
     ) -> bool {
         if let Some(new) = new {
-            file_check::check(location, new, self.request.force, &mut self.plan.findings);
+            file_check::check(location, (old.map(|old| &old[..]), new), self.request.force, &mut self.plan.findings);
         }
         let [old, new] = [old, new].map(|content| content.map(|content| text_form::normal(location, content)));
         self.list(kind, name, &location.to_string(), (old.as_deref(), new.as_deref()))

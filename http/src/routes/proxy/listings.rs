@@ -10,7 +10,7 @@ use std::sync::Arc;
 use axum::response::{IntoResponse as _, Response};
 use muster_api::Items;
 use muster_api::wazuh::Anything;
-use muster_control::{FileContent, FileKind, Node, Resource, RulesetFile, RulesetPath, Scope, list_entry};
+use muster_control::{Control, FileContent, FileKind, Node, Resource, RulesetFile, RulesetPath, Scope, list_entry};
 use muster_raft::View;
 use serde::ser::SerializeMap as _;
 use serde::{Serialize, Serializer};
@@ -30,6 +30,7 @@ use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::problem::Problem;
 use crate::routes::relay::manager_request::{ManagerError, ManagerReply, ask_manager};
 use crate::routes::relay::node_request::NodeRequest;
+use crate::routes::secrets::{SecretAccess, mask_configuration};
 
 /// Parameter that selects all items.
 const ALL: &str = "limit=100000";
@@ -86,6 +87,11 @@ impl<'a> Listing<'a> {
         Some(Self(FileKind::in_folder(segments[0])?, subject))
     }
 
+    /// Returns whether muster answers from its own files. It then masks their secrets too.
+    pub(super) fn is_own(self, control: &Control) -> bool {
+        self.0 == FileKind::Lists && self.1 == Subject::Content && control.ruleset_hosts().next().is_some()
+    }
+
     /// Returns the response. `node` is the node whose manager is asked.
     ///
     /// # Errors
@@ -99,14 +105,13 @@ impl<'a> Listing<'a> {
     ) -> Result<Response, Problem> {
         let (Self(kind, subject), view) = (self, &caller.view);
         let scope = caller.scope(kind.read_action());
-        let has_hosts = view.control.ruleset_hosts().next().is_some();
-        let is_own = kind == FileKind::Lists && subject == Subject::Content && has_hosts;
+        let is_own = self.is_own(&view.control);
         if !is_own && scope.has_all_files(kind) {
             return handle_at(app, node, request, view.index).await;
         }
         let mut reader = Reader { app, node, request, kind, scope, failures: FailedItems::default() };
         if is_own {
-            return reader.own_lists(view).await.map_err(|problem| problem.at(view.index));
+            return reader.own_lists(view, SecretAccess::of(caller)).await.map_err(|problem| problem.at(view.index));
         }
         let (items, total) = match reader.list(subject).await {
             Ok(listed) => listed,
@@ -163,7 +168,7 @@ impl Reader<'_> {
     }
 
     /// Lists the cluster's lists, and those that only the manager has.
-    async fn own_lists(mut self, view: &View) -> Result<Response, Problem> {
+    async fn own_lists(mut self, view: &View, access: SecretAccess) -> Result<Response, Problem> {
         let ListsParams { names, folder, list } = parse(self.request.query.as_deref())?;
         let (named, files) = (self.permitted(names)?, view.control.ruleset().files());
         let is_selected = |name: &str| named.as_ref().is_none_or(|named| named.iter().any(|it| it == name));
@@ -180,6 +185,11 @@ impl Reader<'_> {
         let own: Vec<_> = own.map(|file| (file.path.clone(), file.content.clone())).collect();
         let (cost, failures) = (App::bytes_cost(own.iter().map(|(_, content)| content.len()).sum()), self.failures);
         let respond = move |view: &View| {
+            if !access.includes_ruleset(FileKind::Lists) {
+                lists.iter_mut().for_each(mask_configuration);
+            }
+            let shown = |(path, content)| (path, access.show_ruleset(FileKind::Lists, &content));
+            let own: Vec<(RulesetPath, FileContent)> = own.into_iter().map(shown).collect();
             lists.extend(own.iter().enumerate().map(|(position, file)| list_object(position, file, &list)));
             lists.retain(|it| folder.is_none() || it["relative_dirname"].as_str() == folder.as_deref());
             lists.sort_by_cached_key(|it| LIST_FIELDS.map(|field| it[field].as_str().map(str::to_lowercase)));

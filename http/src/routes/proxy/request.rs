@@ -8,7 +8,7 @@ use std::sync::Arc;
 use axum::extract::Request;
 use axum::http::{Method, header};
 use axum::response::{IntoResponse as _, Response};
-use muster_control::{Action, LogIndex, Node, Resource};
+use muster_control::{Action, FileKind, LogIndex, Node, Resource};
 use muster_raft::View;
 use tokio::time::Instant;
 
@@ -17,7 +17,7 @@ use super::local::handle_at;
 use super::permissions::{Place, authorize};
 use super::routes::ENGINE;
 use super::scan_results::Results;
-use super::{manager_change, scan_results};
+use super::{manager_change, scan_results, secrets};
 use crate::app::App;
 use crate::extract::body::Raw;
 use crate::extract::read_context::ReadContext;
@@ -30,6 +30,7 @@ use crate::response::problem::Problem;
 use crate::routes::agents::runtime_info::check_pair;
 use crate::routes::relay::node_request::NodeRequest;
 use crate::routes::relay::{audit, is_up, manager_node};
+use crate::routes::secrets::SecretAccess;
 use crate::routes::security::permission_catalog::Operation;
 use crate::upstream::Unmodified;
 
@@ -110,11 +111,16 @@ pub(super) async fn handle(app: &Arc<App>, caller: &ReadContext, request: Reques
     let results = Results::of(&segments).filter(|_| has_manager);
     if method.is_safe() {
         audit::record_password_read(app, caller, node, &node_request.path).await?;
-        return match (results, Listing::of(&segments)) {
-            (Some(results), _) => scan_results::read(app, &caller.view, (results, node), node_request).await,
-            (_, Some(listing)) => listing.read(app, caller, node, node_request).await,
-            _ => handle_at(app, node, node_request, index).await,
+        let listing = Listing::of(&segments);
+        let response = match (results, listing) {
+            (Some(results), _) => scan_results::read(app, &caller.view, (results, node), node_request).await?,
+            (_, Some(listing)) => listing.read(app, caller, node, node_request).await?,
+            _ => handle_at(app, node, node_request, index).await?,
         };
+        let is_masked = FileKind::in_folder(segments[0]).is_some_and(|kind| {
+            !SecretAccess::of(caller).includes_ruleset(kind) && !listing.is_some_and(|listing| listing.is_own(control))
+        });
+        return if is_masked { secrets::masked_ruleset(response).await } else { Ok(response) };
     }
     // A test of rules changes nothing.
     if segments[0] == "logtest" {

@@ -1,14 +1,20 @@
-//! Masks the secrets in the settings of a manager. The manager shows them to muster, which is an administrator there.
+//! Masks the secrets in the settings and the ruleset of a manager. The manager shows them to muster, which is an administrator there.
 
 use axum::response::Response;
-use muster_control::secrets::MASK;
+use muster_control::secrets::{self, MASK};
 
 use super::reply_memory::buffered;
 use crate::response::problem::Problem;
-use crate::routes::secrets::{mask_json, mask_text};
+use crate::routes::secrets::{mask_configuration, mask_json, mask_text};
 
 /// Parts of the names of options whose values are secrets. Wazuh masks only the cluster key and the enrollment password.
 const SECRET_NAMES: [&str; 6] = ["key", "pass", "secret", "token", "credential", "hook_url"];
+
+/// Options that pass values to a script. Only the script knows which of them are secrets.
+const ARGUMENTS: [&str; 3] = ["arguments", "extra_args", "options"];
+
+/// Options that name a program, or have a whole command line. The default alias of a command is its line.
+const COMMANDS: [&str; 2] = ["alias", "command"];
 
 /// Returns a response in JSON or XML without its secrets.
 ///
@@ -18,7 +24,7 @@ pub(super) async fn masked(response: Response) -> Result<Response, Problem> {
     let (parts, body) = buffered(response).await?;
     let text = match serde_json::from_slice(&body) {
         Ok(mut json) => {
-            mask_json(&mut json, is_secret, false);
+            mask_json(&mut json, is_secret, "");
             json.to_string()
         }
         Err(_) => mask_xml(&String::from_utf8_lossy(&body)),
@@ -26,9 +32,33 @@ pub(super) async fn masked(response: Response) -> Result<Response, Problem> {
     Ok(Response::from_parts(parts, text.into()))
 }
 
-fn is_secret(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
+/// Returns a response with rules, decoders or lists without their secrets. A response that has none stays as it is.
+///
+/// # Errors
+/// If it cannot be read.
+pub(super) async fn masked_ruleset(response: Response) -> Result<Response, Problem> {
+    let (parts, body) = buffered(response).await?;
+    let mask = move || {
+        let masked = match serde_json::from_slice::<serde_json::Value>(&body) {
+            Ok(mut json) => {
+                let before = json.to_string();
+                mask_configuration(&mut json);
+                Some(json.to_string()).filter(|after| *after != before).map(String::into_bytes)
+            }
+            Err(_) => secrets::masked(&body),
+        };
+        masked.map_or(body, Into::into)
+    };
+    let body = tokio::task::spawn_blocking(mask).await.map_err(|error| Problem::internal(&error))?;
+    Ok(Response::from_parts(parts, body.into()))
+}
+
+fn is_secret(name: &str, text: &str) -> bool {
+    let (name, text) = (name.to_ascii_lowercase(), text.trim());
+    let has_arguments = || !text.starts_with('<') && text.contains(char::is_whitespace);
     SECRET_NAMES.iter().any(|part| name.contains(part))
+        || ARGUMENTS.contains(&name.as_str())
+        || (COMMANDS.contains(&name.as_str()) && has_arguments())
 }
 
 /// Options such as `use_password` only turn something on or off.
@@ -47,11 +77,10 @@ fn mask_xml(mut rest: &str) -> String {
         let name = tag
             .rsplit_once('<')
             .and_then(|(_, tag)| tag.split(|sign: char| sign.is_whitespace() || sign == '>').next());
-        if name.is_some_and(|name| is_secret(name) && !name.starts_with(['/', '!'])) && !tag.ends_with("/>") {
-            let first = rest.trim_start();
-            let has_children = first.strip_prefix('<').is_some_and(|tag| tag.starts_with(char::is_alphabetic));
-            if !has_children {
-                let (text, after) = rest.split_at(rest.find("</").unwrap_or(rest.len()));
+        let has_children = rest.trim_start().strip_prefix('<').is_some_and(|tag| tag.starts_with(char::is_alphabetic));
+        if let Some(name) = name.filter(|name| !name.starts_with(['/', '!']) && !tag.ends_with("/>") && !has_children) {
+            let (text, after) = rest.split_at(rest.find("</").unwrap_or(rest.len()));
+            if is_secret(name, text) {
                 masked.push_str(if is_switch(text) { text } else { MASK });
                 rest = after;
             }
@@ -74,12 +103,40 @@ mod tests {
             "authd.pass": "a", "auth": {"use_password": "yes", "key_request": {"threads": 4}},
             "integration": [{"name": "slack", "hook_url": "b", "api_key": ["c"]}], "database_output": {"password": 1234},
         });
-        mask_json(&mut settings, is_secret, false);
+        mask_json(&mut settings, is_secret, "");
         let expected = json!({
             "authd.pass": MASK, "auth": {"use_password": "yes", "key_request": {"threads": 4}},
             "integration": [{"name": "slack", "hook_url": MASK, "api_key": [MASK]}], "database_output": {"password": MASK},
         });
         assert_eq!(settings, expected);
+    }
+
+    #[test]
+    fn arguments_of_scripts_are_masked() {
+        let mut settings =
+            json!([{"extra_args": "-k a"}, {"command": "/bin/b c", "alias": "/bin/b c"}, {"command": "drop"}]);
+        mask_json(&mut settings, is_secret, "");
+        let expected = json!([{"extra_args": MASK}, {"command": MASK, "alias": MASK}, {"command": "drop"}]);
+        assert_eq!(settings, expected);
+        let xml = |secret| {
+            format!(
+                "<command> <!-- a b --> <name>drop</name><extra_args>{secret}</extra_args></command>\
+                 <command> drop </command><command>{secret}</command><arguments>{secret}</arguments>"
+            )
+        };
+        assert_eq!(mask_xml(&xml("a -k b")), xml(MASK));
+    }
+
+    #[tokio::test]
+    async fn secrets_in_a_managers_rules_are_masked() {
+        for (body, expected) in [
+            (r#"[{"info": "https://a:b@c"}]"#, r#"[{"info":"https://a:*****@c"}]"#),
+            ("<info>https://a:b@c</info>", "<info>https://a:*****@c</info>"),
+            (r#"[ {"match": "password"} ]"#, r#"[ {"match": "password"} ]"#),
+        ] {
+            let response = masked_ruleset(Response::new(body.into())).await.unwrap();
+            assert_eq!(buffered(response).await.unwrap().1, expected);
+        }
     }
 
     #[test]
@@ -90,7 +147,7 @@ mod tests {
             ("<secret_key><!-- old -->a>b</secret_key>", "<secret_key>*****</secret_key>"),
             ("<key_request>\n<token>a</token></key_request>", "<key_request>\n<token>*****</token></key_request>"),
             ("<use_password>yes</use_password><key/>a", "<use_password>yes</use_password><key/>a"),
-            (r#"<options>{"token": "a"}</options>"#, r#"<options>{"token": "*****"}</options>"#),
+            (r#"<query>{"token": "a"}</query>"#, r#"<query>{"token": "*****"}</query>"#),
             ("<password>never closed", "<password>*****"),
         ] {
             assert_eq!(mask_xml(text), expected);

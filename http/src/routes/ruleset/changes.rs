@@ -25,6 +25,7 @@ use crate::request::params::{NoParams, Params, PathParams};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::import::staging::{PartId, import_key};
+use crate::routes::secrets::check_keeps_secrets;
 
 /// Time for which a change waits for the trials of others.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -41,7 +42,9 @@ pub(in crate::routes) async fn stage(
 ) -> Result<ApiResponse<Confirmation>, Problem> {
     let part_id = PartId { import: import_key(&query.import)?, number: query.part };
     let body = read(&app, &writer, upload).await?;
-    let index = part_id.store(&app, writer, ImportPart::Ruleset(parse(&body, false)?)).await?;
+    let edits = parse(&body, false)?;
+    check_masks(&app, &edits).await?;
+    let index = part_id.store(&app, writer, ImportPart::Ruleset(edits)).await?;
     ApiResponse::new(index, &Confirmation::new("The edits are stored until they are committed."))
 }
 
@@ -121,6 +124,23 @@ fn parse(body: &RulesetEdits, may_be_empty: bool) -> Result<Vec<RulesetEdit>, Pr
         .collect()
 }
 
+/// Refuses a masked copy of a file that has secrets.
+async fn check_masks(app: &App, edits: &[RulesetEdit]) -> Result<(), Problem> {
+    let view = app.replica().view();
+    let replacement = |edit: &RulesetEdit| {
+        let RulesetEdit::Replace(path, new) = edit else { return None };
+        Some((path.clone(), view.control.ruleset().files().get(path)?.content.clone(), new.clone()))
+    };
+    let replaced: Vec<_> = edits.iter().filter_map(replacement).collect();
+    let cost = App::bytes_cost(replaced.iter().map(|(_, old, new)| old.len() + new.len()).sum());
+    let check = move |_: &View| {
+        replaced.iter().try_for_each(|(path, old, new)| {
+            check_keeps_secrets(old, new).map_err(|error| Problem::schema(format!("{path}: {error}")))
+        })
+    };
+    app.scan(view, cost, check).await.map_err(Problem::before_change)
+}
+
 fn info(control: &Control, change: LogIndex) -> Option<RulesetChangeInfo> {
     if let Some(trial) = control.ruleset().trial().filter(|trial| trial.change == change) {
         let host = trial.host().and_then(|host| control.node(host)).map(|node| node.name.to_string());
@@ -142,6 +162,7 @@ fn info(control: &Control, change: LogIndex) -> Option<RulesetChangeInfo> {
 /// # Errors
 /// Those of [`App::propose`].
 pub(super) async fn propose(app: &App, mut writer: WriteContext, edits: ProposeRuleset) -> Result<Proposed, Problem> {
+    check_masks(app, &edits.edits).await?;
     let (change, deadline) = (Change::Ruleset(RulesetChange::Propose(edits)), Instant::now() + QUEUE_TIMEOUT);
     let mut refused_at = LogIndex::default();
     loop {

@@ -6,7 +6,8 @@ use axum::extract::State;
 use muster_api::Raw;
 use muster_api::ruleset::{LoadState, RulesetFileInfo, RulesetHostInfo, RulesetStatus};
 use muster_control::{
-    Action, Control, FileKind, HostState, InvalidRulesetPath, Node, Resource, RulesetFile, RulesetHost, RulesetPath,
+    Action, Control, FileContent, FileKind, HostState, InvalidRulesetPath, Node, Resource, RulesetFile, RulesetHost,
+    RulesetPath,
 };
 use serde_json::Value;
 
@@ -16,6 +17,7 @@ use crate::openapi::schema;
 use crate::request::params::{NoParams, Params, PathParams, Segment};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
+use crate::routes::secrets::SecretAccess;
 
 /// Returns the files and the hosts that the caller may read.
 pub(in crate::routes) async fn status(
@@ -93,6 +95,7 @@ impl Segment for RulesetPath {
 /// Returns the bytes of a file.
 pub(in crate::routes) async fn file(
     caller: ReadContext,
+    State(app): State<Arc<App>>,
     PathParams(path): PathParams<RulesetPath>,
     _: Params<NoParams>,
 ) -> Result<ApiResponse<Raw>, Problem> {
@@ -100,5 +103,13 @@ pub(in crate::routes) async fn file(
     caller.require_linearizable()?;
     let missing = || Problem::not_found_without_code("the ruleset has no such file").at(caller.view.index);
     let file = caller.view.control.ruleset().files().get(&path).ok_or_else(missing)?;
-    Ok(ApiResponse::files(caller.view.index, "application/octet-stream", vec![file.content.clone()]).described_as())
+    let content = shown(&app, &caller, file).await?;
+    Ok(ApiResponse::files(caller.view.index, "application/octet-stream", vec![content]).described_as())
+}
+
+/// Returns the content of a file as the caller may see it.
+pub(super) async fn shown(app: &App, caller: &ReadContext, file: &RulesetFile) -> Result<FileContent, Problem> {
+    let (access, kind, content) = (SecretAccess::of(caller), file.path.kind(), file.content.clone());
+    let cost = if access.includes_ruleset(kind) { 0 } else { App::bytes_cost(content.len()) };
+    app.scan(caller.view.clone(), cost, move |_| Ok(access.show_ruleset(kind, &content))).await
 }

@@ -22,7 +22,7 @@ use super::changes::{outline, propose, unnamed, wait};
 use super::file_json;
 use super::file_params::{Described, Folder, FolderParams, ReadParams, UploadParams, not_read};
 use super::file_syntax;
-use super::status::{hosts, load_state};
+use super::status::{self, hosts, load_state};
 use crate::app::App;
 use crate::extract::body::{NoBody, Raw};
 use crate::extract::propose::unexpected;
@@ -80,7 +80,11 @@ pub(super) async fn read<F: Folder>(
         }
         FileKind::Lists => (ErrorCode::UnknownList, ErrorCode::MalformedList, "text/plain; charset=utf-8"),
     };
-    let (index, content) = (caller.view.index, found.map(|file| file.content.clone()));
+    let index = caller.view.index;
+    let content = match found {
+        Some(file) => Some(status::shown(&app, &caller, file).await?),
+        None => None,
+    };
     let response = match content {
         None => ApiResponse::new(index, &failure(missing, None, &name, READ)),
         Some(content) if raw => Ok(ApiResponse::files(index, media_type, vec![content]).described_as()),

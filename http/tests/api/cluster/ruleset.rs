@@ -88,6 +88,33 @@ async fn uploaded_file_is_read_from_the_cluster() {
 }
 
 #[tokio::test]
+async fn reader_gets_no_secret_from_the_ruleset() {
+    let server = start().await;
+    let rule = "<group name=\"a,\"><info>sync --token s3cr3t</info></group>";
+    tried(&server, "PUT /rules/files/a.xml", rule, Verdict::Accepted, &[]).await;
+    tried(&server, "PUT /lists/files/feeds", "a:sync --token s3cr3t\n", Verdict::Accepted, &[]).await;
+    let actions: &[&str] = &["rules:read", "decoders:read", "lists:read"];
+    let reader =
+        server.user_with("reader", &[("allow", actions, &["rule:file:*", "decoder:file:*", "list:file:*"])]).await;
+    for line in [
+        "GET /rules/files/a.xml",
+        "GET /rules/files/a.xml?raw=true",
+        "GET /v1/ruleset/files/rules/a.xml",
+        "GET /lists/files/feeds",
+        "GET /lists",
+    ] {
+        assert!(server.send(line).await.text.contains("--token s3cr3t"), "{line}");
+        let masked = server.send_as(&reader, line).await;
+        assert!(masked.text.contains("--token *****") && !masked.text.contains("s3cr3t"), "{line}: {masked:?}");
+    }
+    let export = server.send_as(&reader, "GET /v1/config/export?only=ruleset&secrets=true").await;
+    assert!(export.status == 403 && export.text.contains("holds a secret"), "{export:?}");
+    let upload = send(&server, "PUT /rules/files/a.xml?overwrite=true", &rule.replace("s3cr3t", "*****")).await;
+    assert!(upload.status == 400 && upload.text.contains("in place of a credential"), "{upload:?}");
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn stored_list_that_wazuhs_api_cannot_parse_stays_readable() {
     let server = start().await;
     let stored = FileEdit::new(EditAction::Create, "lists/a.txt", Some(b"a:b:c\n\n# note\n".as_slice()));
