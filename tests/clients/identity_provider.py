@@ -3,8 +3,8 @@
     identity_provider.py                           a public client, without TLS
     identity_provider.py CERTIFICATE KEY SECRET    a client with this secret, with TLS
 
-The package ignores PKCE and refuses public clients, so this file turns on authlib's support for both. The routes below
-/test/ cause faults.
+The package ignores PKCE and refuses public clients, so this file turns on authlib's support for both. It also adds an ID
+token to the response to a refresh token, as most providers do. The routes below /test/ cause faults.
 """
 
 import logging
@@ -12,12 +12,14 @@ import os
 import sys
 import threading
 from collections import Counter
+from datetime import timedelta
 from typing import Any
 
 import flask
 import werkzeug.serving
 from authlib import jose
 from authlib.oauth2.rfc7636 import CodeChallenge
+from authlib.oidc.core.grants.util import generate_id_token
 from oidc_provider_mock import _app, _storage
 
 tls = (sys.argv[1], sys.argv[2]) if len(sys.argv) > 1 else None
@@ -54,7 +56,19 @@ class IdTokens(_app.OpenIDCode):
         return super().generate_user_info(user, scope) | faults.get("claims", {})
 
 
+class Refresh(_app.RefreshTokenGrant):
+    TOKEN_ENDPOINT_AUTH_METHODS = Grant.TOKEN_ENDPOINT_AUTH_METHODS
+
+    def create_token_response(self) -> Any:
+        status, token, headers = super().create_token_response()
+        id_tokens = IdTokens(require_nonce=False, token_max_age=timedelta(hours=1))
+        claims = id_tokens.generate_user_info(self.request.user, token["scope"])
+        config = id_tokens.get_jwt_config(self) | {"aud": [self.request.client.id]}
+        return status, token | {"id_token": generate_id_token(token, claims, **config)}, headers
+
+
 _app.AuthorizationCodeGrant = Grant
+_app.RefreshTokenGrant = Refresh
 _app.OpenIDCode = IdTokens
 _storage.Client.check_client_secret = lambda _, secret: secret == sys.argv[3]
 app = _app.app(require_nonce=True)

@@ -103,6 +103,12 @@ impl IdentityProvider {
         location.unwrap_or_else(|| panic!("the provider does not redirect: {response:?}"))
     }
 
+    /// Revokes the tokens of a person, as a provider does when it disables the person.
+    pub async fn disable(&self, subject: &str) {
+        let response = self.http.post(format!("{}/users/{subject}/revoke-tokens", self.issuer)).send().await;
+        response.and_then(reqwest::Response::error_for_status).expect("the provider accepts the request");
+    }
+
     /// Replaces the key that signs ID tokens.
     pub async fn rotate_key(&self) {
         self.put("/test/key", json!({})).await;

@@ -3,6 +3,8 @@
 //! A node stores nothing between the start and the end of a login, so both can go to different nodes. The client keeps
 //! the code verifier and compares `state`. The nonce is a hash of the code challenge and the redirect URI. Therefore an
 //! ID token is valid only for the client that has the verifier, even if the provider ignores PKCE.
+//!
+//! A renewal of the login sends the refresh token to the provider (section 12), which refuses it for a disabled person.
 
 mod discovery;
 mod id_token;
@@ -15,7 +17,7 @@ use std::borrow::Cow;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use muster_net::settings::Secret;
-use openidconnect::core::{CoreAuthenticationFlow, CoreClient};
+use openidconnect::core::{CoreAuthenticationFlow, CoreClient, CoreProviderMetadata};
 use openidconnect::{ClientId, CsrfToken, IssuerUrl, Nonce, RedirectUrl, Scope};
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
@@ -27,6 +29,13 @@ use id_token::{Expected, InvalidToken};
 pub(crate) use person::Person;
 use token_endpoint::TokenEndpoint;
 use transport::{Transport, describe, proxy};
+
+/// Scope for which most providers issue a refresh token. Others refuse a login that requests it.
+const OFFLINE_ACCESS: &str = "offline_access";
+
+/// Google issues a refresh token only with parameters of its own.
+const GOOGLE: (&str, [(&str, &str); 2]) =
+    ("https://accounts.google.com", [("access_type", "offline"), ("prompt", "consent")]);
 
 /// Reason why a login at the provider has no result.
 #[derive(Debug, thiserror::Error)]
@@ -88,21 +97,32 @@ impl Provider {
             None,
         );
         let nonce = nonce(challenge, redirect);
-        let (url, state, _) = client
+        let mut listed = metadata.scopes_supported().into_iter().flatten();
+        let has_offline_access = listed.any(|scope| scope.as_str() == OFFLINE_ACCESS);
+        let scopes = self.config.settings.scopes.iter().filter(|scope| *scope != OFFLINE_ACCESS || has_offline_access);
+        let (mut url, state, _) = client
             .authorize_url(CoreAuthenticationFlow::AuthorizationCode, CsrfToken::new_random, || nonce)
             .set_redirect_uri(Cow::Borrowed(redirect))
-            .add_scopes(self.config.settings.scopes.iter().cloned().map(Scope::new))
+            .add_scopes(scopes.cloned().map(Scope::new))
             .add_extra_param("code_challenge", challenge)
             .add_extra_param("code_challenge_method", "S256")
             .url();
+        if self.config.settings.issuer == GOOGLE.0 {
+            url.query_pairs_mut().extend_pairs(GOOGLE.1);
+        }
         Ok((url.into(), state.into_secret()))
     }
 
-    /// Exchanges an authorization code for an ID token, verifies the token, and returns its person.
+    /// Exchanges an authorization code for an ID token, verifies the token, and returns its person and the refresh token.
     ///
     /// # Errors
     /// If the provider cannot be used or refuses the code, or if the token is invalid.
-    pub(crate) async fn finish(&self, redirect: &RedirectUrl, code: &str, verifier: &str) -> Result<Person, SsoError> {
+    pub(crate) async fn finish(
+        &self,
+        redirect: &RedirectUrl,
+        code: &str,
+        verifier: &str,
+    ) -> Result<(Person, Option<String>), SsoError> {
         let metadata = self.discovery.metadata(None).await?;
         let grant = [
             ("grant_type", "authorization_code"),
@@ -110,16 +130,43 @@ impl Provider {
             ("code_verifier", verifier),
             ("redirect_uri", redirect.as_str()),
         ];
-        let token = self.token_endpoint.exchange(&self.transport, &self.config, &metadata, &grant).await?;
-        let received_at = Instant::now();
+        let granted = self.token_endpoint.exchange(&self.transport, &self.config, &metadata, &grant).await?;
+        let token = granted.id_token.ok_or_else(|| SsoError::InvalidToken("the provider sent none".to_owned()))?;
         let nonce = nonce(&URL_SAFE_NO_PAD.encode(Sha256::digest(verifier)), redirect);
+        Ok((self.person(&token, Some(&nonce), &metadata).await?, granted.refresh_token))
+    }
+
+    /// Asks whether a person may still log in. Returns the person if the provider describes it again, and the refresh
+    /// token for the next time.
+    ///
+    /// # Errors
+    /// If the provider cannot be used or refuses the refresh token, or if its ID token is invalid.
+    pub(crate) async fn refresh(&self, refresh_token: String) -> Result<(Option<Person>, String), SsoError> {
+        let metadata = self.discovery.metadata(None).await?;
+        let grant = [("grant_type", "refresh_token"), ("refresh_token", refresh_token.as_str())];
+        let granted = self.token_endpoint.exchange(&self.transport, &self.config, &metadata, &grant).await?;
+        let person = match &granted.id_token {
+            Some(token) => Some(self.person(token, None, &metadata).await?),
+            None => None,
+        };
+        Ok((person, granted.refresh_token.unwrap_or(refresh_token)))
+    }
+
+    /// Verifies an ID token that has just arrived, and returns its person.
+    async fn person(
+        &self,
+        token: &str,
+        nonce: Option<&Nonce>,
+        metadata: &CoreProviderMetadata,
+    ) -> Result<Person, SsoError> {
+        let received_at = Instant::now();
         let client_secret = self.config.client_secret.as_ref().map(Secret::reveal);
-        let expected = Expected { client_id: &self.config.settings.client_id, client_secret, nonce: &nonce };
-        let mut verified = expected.verify(&token, &metadata);
+        let expected = Expected { client_id: &self.config.settings.client_id, client_secret, nonce };
+        let mut verified = expected.verify(token, metadata);
         if matches!(verified, Err(InvalidToken::Signature(_))) {
-            // The provider may have a new key. Only a code that it has accepted leads to this request.
+            // The provider may have a new key. Only a grant that it has accepted leads to this request.
             let renewed = self.discovery.metadata(Some(received_at)).await?;
-            verified = expected.verify(&token, &renewed);
+            verified = expected.verify(token, &renewed);
         }
         let claims = verified.map_err(|error| SsoError::InvalidToken(error.to_string()))?;
         let OidcSettings { issuer, user_claim, allow_unverified_email, .. } = &self.config.settings;

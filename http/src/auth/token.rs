@@ -59,6 +59,8 @@ impl Tokens {
     ) -> Result<String, Problem> {
         let security = control.security();
         let roles = on_behalf.as_ref().map_or(&user.access.roles, |run_as| &run_as.roles);
+        let refresh_token = on_behalf.as_ref().and_then(|run_as| run_as.refresh_token.as_deref());
+        let sso_refresh = refresh_token.map(|token| self.keys(control)?.seal(token)).transpose()?;
         let claims = Claims {
             iss: ISSUER.to_owned(),
             aud: AUDIENCE.to_owned(),
@@ -71,6 +73,7 @@ impl Tokens {
             hash_auth_context: on_behalf.map(|run_as| run_as.context),
             auth_time: None,
             login_id: Some(rand::random::<u64>() >> 11), // 53 bits, so that every JSON parser reads it exactly
+            sso_refresh,
             key_set_at: control.signing_key_set_at(),
             api_key: None,
         };

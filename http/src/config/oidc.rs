@@ -31,7 +31,7 @@ section! {
         /// Name of the provider that clients show.
         name: String = "single sign-on".to_owned();
         /// Scopes besides `openid`.
-        scopes: Vec<String> = vec!["profile".to_owned(), "email".to_owned()];
+        scopes: Vec<String> = vec!["profile".to_owned(), "email".to_owned(), "offline_access".to_owned()];
         /// Claim of the ID token that has the name of the person.
         user_claim: String = "preferred_username".to_owned();
         /// Whether the claim `email` may name a person although the provider has not verified it.

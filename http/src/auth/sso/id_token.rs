@@ -32,7 +32,8 @@ pub(super) enum InvalidToken {
 pub(super) struct Expected<'a> {
     pub(super) client_id: &'a str,
     pub(super) client_secret: Option<&'a str>,
-    pub(super) nonce: &'a Nonce,
+    /// `None` for the response to a refresh token, which only the node has seen.
+    pub(super) nonce: Option<&'a Nonce>,
 }
 
 #[derive(Deserialize)]
@@ -104,7 +105,11 @@ impl Expected<'_> {
             CoreIdTokenVerifier::new_public_client(client, metadata.issuer().clone(), JsonWebKeySet::default())
                 .insecure_disable_signature_check()
                 .set_other_audience_verifier_fn(|_| true);
-        let claims = copy.claims(&verifier, self.nonce).map_err(|error| describe(&error))?;
+        let claims = match self.nonce {
+            Some(nonce) => copy.claims(&verifier, nonce),
+            None => copy.claims(&verifier, |_: Option<&Nonce>| Ok::<(), String>(())),
+        };
+        let claims = claims.map_err(|error| describe(&error))?;
         // A token may have further audiences if it was issued to this client. The library does not check `azp`.
         let is_own = match claims.authorized_party() {
             Some(party) => party.as_str() == self.client_id,
@@ -141,7 +146,8 @@ mod tests {
         });
         let keys = JsonWebKeySet::new(vec![CoreJsonWebKey::new_symmetric("published".into())]);
         let metadata = serde_json::from_value::<CoreProviderMetadata>(metadata).unwrap().set_jwks(keys);
-        let expected = Expected { client_id: "muster", client_secret, nonce: &Nonce::new("n".to_owned()) };
+        let nonce = Nonce::new("n".to_owned());
+        let expected = Expected { client_id: "muster", client_secret, nonce: Some(&nonce) };
         expected.verify(token, &metadata).is_ok()
     }
 

@@ -1,4 +1,4 @@
-//! Exchange of an authorization code for an ID token (RFC 6749, section 4.1.3).
+//! Exchange of an authorization code or a refresh token for new tokens (RFC 6749, sections 4.1.3 and 6).
 //!
 //! Discovery lists the ways in which a provider can take a secret, but not the one that it expects from this client. So a
 //! node tries the next way if the provider refuses the client, and begins with that one at the next login.
@@ -26,6 +26,13 @@ pub(super) struct TokenEndpoint {
     accepted: AtomicUsize,
 }
 
+/// The tokens in a response of the provider.
+pub(super) struct Granted {
+    /// The unverified ID token.
+    pub(super) id_token: Option<String>,
+    pub(super) refresh_token: Option<String>,
+}
+
 /// A way to identify the client.
 #[derive(PartialEq, Eq)]
 enum Credentials {
@@ -36,7 +43,7 @@ enum Credentials {
 }
 
 impl TokenEndpoint {
-    /// Sends the parameters of a grant, and returns the unverified ID token. Other fields of the response are not read.
+    /// Sends the parameters of a grant, and returns the tokens. Other fields of the response are not read.
     ///
     /// # Errors
     /// If the provider cannot be used, or refuses the client or the code.
@@ -46,7 +53,7 @@ impl TokenEndpoint {
         config: &OidcConfig,
         metadata: &CoreProviderMetadata,
         grant: &[(&str, &str)],
-    ) -> Result<String, SsoError> {
+    ) -> Result<Granted, SsoError> {
         let url =
             metadata.token_endpoint().ok_or_else(|| SsoError::Unavailable("it has no token endpoint".to_owned()))?;
         let (all, first) = (credentials(config, metadata), self.accepted.load(Ordering::Relaxed));
@@ -59,7 +66,7 @@ impl TokenEndpoint {
             if !response.refuses_client() {
                 // This includes a refused code: the previous attempt may have used it up.
                 self.accepted.store(position, Ordering::Relaxed);
-                return response.id_token();
+                return response.granted();
             }
             refusal.get_or_insert_with(|| response.reason());
         }
@@ -130,14 +137,14 @@ impl TokenResponse {
         if texts.is_empty() { format!("status {}", self.status) } else { one_line(&texts.join(": ")) }
     }
 
-    fn id_token(&self) -> Result<String, SsoError> {
+    fn granted(&self) -> Result<Granted, SsoError> {
         if self.body["error"].is_string() {
             return Err(SsoError::Refused(self.reason()));
         }
         if !self.status.is_success() || !self.body.is_object() {
             return Err(SsoError::Unavailable(format!("unexpected response with status {}", self.status)));
         }
-        let token = self.body["id_token"].as_str().map(str::to_owned);
-        token.ok_or_else(|| SsoError::InvalidToken("the provider sent none".to_owned()))
+        let token = |name: &str| self.body[name].as_str().map(str::to_owned);
+        Ok(Granted { id_token: token("id_token"), refresh_token: token("refresh_token") })
     }
 }

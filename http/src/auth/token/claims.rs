@@ -38,6 +38,9 @@ pub(crate) struct Claims {
     /// Random id of the login. Renewed tokens keep it. Tokens from nodes with an earlier version have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) login_id: Option<u64>,
+    /// Refresh token of a single sign-on, encrypted so that only nodes can use it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) sso_refresh: Option<String>,
     /// Log index of the entry that set the signing key. It is not part of the token: the node that verifies the token
     /// adds it.
     #[serde(skip)]
@@ -53,6 +56,8 @@ pub(crate) struct RunAs {
     pub(crate) roles: Vec<RoleId>,
     /// Hash of the context.
     pub(super) context: String,
+    /// Refresh token of the identity provider.
+    pub(super) refresh_token: Option<String>,
 }
 
 impl RunAs {
@@ -61,7 +66,12 @@ impl RunAs {
         let mut context = Value::Object(context);
         context.sort_all_objects(); // equal contexts get equal digests
         let digest = Blake2b::<U16>::digest(context.to_string());
-        Self { roles, context: hex::encode(digest) }
+        Self { roles, context: hex::encode(digest), refresh_token: None }
+    }
+
+    /// Adds the refresh token of a single sign-on.
+    pub(crate) fn with_refresh_token(self, refresh_token: Option<String>) -> Self {
+        Self { refresh_token, ..self }
     }
 }
 

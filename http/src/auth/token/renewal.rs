@@ -25,41 +25,49 @@ impl Tokens {
         if claims.run_as {
             return Err(Problem::not_renewable("a run_as login cannot be renewed: log in again"));
         }
-        self.renew_within(control, claims, now, LOGIN_LIFETIME, "the login is older than 12 h: log in again")
+        check_age(claims, now, LOGIN_LIFETIME, "the login is older than 12 h: log in again")?;
+        self.extend(control, claims.clone(), now)
     }
 
-    /// Like [`Tokens::renew`], for single sign-on. The roles stay those of the login, for its `lifetime`.
+    /// Like [`Tokens::renew`], for single sign-on. `ask_provider` gets the refresh token, and returns the next one if the
+    /// person still has the roles of the login.
+    ///
+    /// A token in the first tenth of its lifetime keeps its end. The command line renews before each command, and
+    /// commands that run together must not use up the same refresh token.
     ///
     /// # Errors
-    /// If the login is too old, or if the cluster has no signing key.
-    pub(crate) fn renew_sso(
+    /// If the login is older than `lifetime`, if the provider does not confirm it, or if the cluster has no signing key.
+    pub(crate) async fn renew_sso<F: Future<Output = Result<String, Problem>>>(
         &self,
         control: &Control,
         claims: &Claims,
         now: u64,
         lifetime: Duration,
+        ask_provider: impl FnOnce(String) -> F,
     ) -> Result<String, Problem> {
-        let too_old = "the login is older than api.oidc.login_lifetime: log in again";
-        self.renew_within(control, claims, now, lifetime.as_secs(), too_old)
+        check_age(claims, now, lifetime.as_secs(), "the login is older than api.oidc.login_lifetime: log in again")?;
+        if now.saturating_sub(claims.nbf) < self.lifetime(control.security()) / 10 {
+            return self.sign(control, claims);
+        }
+        let keys = self.keys(control)?;
+        let refresh_token = claims.sso_refresh.as_deref().and_then(|sealed| keys.open(sealed)).ok_or_else(|| {
+            Problem::not_renewable("the provider has sent no refresh token: add offline_access to api.oidc.scopes")
+        })?;
+        let next = ask_provider(refresh_token).await?;
+        self.extend(control, Claims { sso_refresh: Some(keys.seal(&next)?), ..claims.clone() }, now)
     }
 
-    fn renew_within(
-        &self,
-        control: &Control,
-        claims: &Claims,
-        now: u64,
-        login_lifetime: u64,
-        too_old: &'static str,
-    ) -> Result<String, Problem> {
-        let since = claims.auth_time.unwrap_or(claims.nbf);
-        if now.saturating_sub(since) >= login_lifetime {
-            return Err(Problem::not_renewable(too_old));
-        }
+    fn extend(&self, control: &Control, claims: Claims, now: u64) -> Result<String, Problem> {
         // A token can be valid from a later second than now, right after a revocation.
         let nbf = now.max(claims.nbf);
         let exp = nbf.saturating_add(self.lifetime(control.security()));
-        self.sign(control, &Claims { nbf, exp, auth_time: Some(since), ..claims.clone() })
+        self.sign(control, &Claims { nbf, exp, auth_time: claims.auth_time.or(Some(claims.nbf)), ..claims })
     }
+}
+
+fn check_age(claims: &Claims, now: u64, lifetime: u64, too_old: &'static str) -> Result<(), Problem> {
+    let age = now.saturating_sub(claims.auth_time.unwrap_or(claims.nbf));
+    if age < lifetime { Ok(()) } else { Err(Problem::not_renewable(too_old)) }
 }
 
 #[cfg(test)]
@@ -101,6 +109,31 @@ mod tests {
             assert_eq!((claims.nbf, claims.exp, &*claims.sub), (now, now + 900, "wazuh"));
         }
         assert!(tokens.renew(&control, &claims, 1_000 + LOGIN_LIFETIME).is_err());
+    }
+
+    #[tokio::test]
+    async fn single_sign_on_is_extended_only_by_the_provider() {
+        let (tokens, control) = (Tokens::new(Duration::from_secs(900)), state());
+        let log_in = |refresh_token: Option<&str>| {
+            let run_as = RunAs::new(vec![], Map::new()).with_refresh_token(refresh_token.map(str::to_owned));
+            let token = tokens.issue(&control, control.users().next().unwrap(), Some(run_as), 1_000).unwrap();
+            tokens.verify(&control, &token, 1_000).unwrap()
+        };
+        // The provider accepts only this refresh token, and replaces it.
+        let renew = async |claims: &Claims, now: u64, valid: &'static str| {
+            let provider = |token: String| {
+                std::future::ready(if token == valid { Ok(token + "+") } else { Err(Problem::forbidden("disabled")) })
+            };
+            let token = tokens.renew_sso(&control, claims, now, Duration::from_secs(9_000), provider).await.ok()?;
+            tokens.verify(&control, &token, now).ok()
+        };
+        let first = log_in(Some("refresh token"));
+        assert!(!format!("{first:?}").contains("refresh token"));
+        assert_eq!(renew(&first, 1_089, "").await.unwrap().exp, 1_900);
+        assert!(renew(&first, 1_090, "").await.is_none());
+        let second = renew(&first, 1_600, "refresh token").await.unwrap();
+        assert_eq!(renew(&second, 2_200, "refresh token+").await.unwrap().exp, 3_100);
+        assert!(renew(&log_in(None), 1_600, "").await.is_none());
     }
 
     #[test]

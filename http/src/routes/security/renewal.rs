@@ -7,6 +7,7 @@ use muster_api::Confirmation;
 use muster_api::security::RenewedToken;
 use muster_control::{Change, EndLogin, Millis};
 
+use super::sso;
 use crate::app::App;
 use crate::extract::body::NoBody;
 use crate::extract::read_context::ReadContext;
@@ -25,9 +26,12 @@ pub(in crate::routes) async fn renew(
     caller.require_linearizable()?;
     let (control, index) = (&caller.view.control, caller.view.index);
     let (author, now) = (caller.author(), control.clock().as_secs());
-    let is_sso = author.run_as.is_some() && control.user(&author.user).is_some_and(|user| user.sso_subject.is_some());
-    let token = match &app.config().oidc {
-        Some(oidc) if is_sso => app.tokens.renew_sso(control, caller.claims(), now, oidc.settings.login_lifetime),
+    let subject = control.user(&author.user).and_then(|user| user.sso_subject.as_ref());
+    let token = match (&app.config().oidc, subject, &author.run_as) {
+        (Some(oidc), Some(subject), Some(roles)) => {
+            let ask_provider = |refresh_token| sso::confirm(&app, subject, roles, refresh_token);
+            app.tokens.renew_sso(control, caller.claims(), now, oidc.settings.login_lifetime, ask_provider).await
+        }
         _ => app.tokens.renew(control, caller.claims(), now),
     };
     let token = token.map_err(|problem| problem.at(index))?;

@@ -103,8 +103,8 @@ pub(in crate::routes) async fn finish(
     admit(&app, &login)?;
     let mut is_counted = true;
     let (user, subject, result) = match provider.finish(&redirect, &body.code, &body.code_verifier).await {
-        Ok(person) => {
-            let result = issue(&app, &person).await;
+        Ok((person, refresh_token)) => {
+            let result = issue(&app, &person, refresh_token).await;
             (recorded_name(&app, &person), person.subject, result)
         }
         Err(error) => {
@@ -147,7 +147,7 @@ fn admit(app: &App, login: &Login) -> Result<(), Problem> {
 }
 
 /// Returns a token for a person. Adds the user at the first login.
-async fn issue(app: &App, person: &Person) -> Result<ApiResponse<SsoToken>, Problem> {
+async fn issue(app: &App, person: &Person, refresh_token: Option<String>) -> Result<ApiResponse<SsoToken>, Problem> {
     let (mut view, mut roles) = current_roles(app, person).await?;
     if view.control.security().sso_user(&person.subject).is_none() {
         add_user(app, person).await?;
@@ -158,8 +158,32 @@ async fn issue(app: &App, person: &Person) -> Result<ApiResponse<SsoToken>, Prob
     let user = security.sso_user(&person.subject).filter(|user| user.access.allow_run_as);
     let user = user.ok_or_else(|| Problem::sso_denied("an administrator has blocked your account".to_owned()))?;
     let first = security.first_second(user, Some(&roles), view.control.clock());
-    let token = app.tokens.issue(&view.control, user, Some(RunAs::new(roles, person.claims.clone())), first)?;
+    if refresh_token.is_none() {
+        tracing::warn!("identity provider sent no refresh token, the login cannot be renewed");
+    }
+    let run_as = RunAs::new(roles, person.claims.clone()).with_refresh_token(refresh_token);
+    let token = app.tokens.issue(&view.control, user, Some(run_as), first)?;
     ApiResponse::new(view.index, &SsoToken { token, user: user.name.to_string(), index: view.index.get() })
+}
+
+/// Asks the provider whether a person still gets the roles of a login. Returns the next refresh token.
+///
+/// # Errors
+/// If the provider does not confirm this. The status is 403, so that clients use their token until it expires.
+pub(super) async fn confirm(
+    app: &App,
+    subject: &ShortText,
+    roles: &[RoleId],
+    refresh_token: String,
+) -> Result<String, Problem> {
+    let refreshed = provider(app)?.refresh(refresh_token).await;
+    let (person, next) = refreshed.map_err(|error| Problem::forbidden(error.to_string()))?;
+    if let Some(person) = person
+        && (person.subject != *subject || current_roles(app, &person).await?.1 != roles)
+    {
+        return Err(Problem::not_renewable("your roles have changed at the identity provider: log in again"));
+    }
+    Ok(next)
 }
 
 /// Returns the current state, and the roles of the person in it. A person without roles is refused.

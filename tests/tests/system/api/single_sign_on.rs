@@ -179,6 +179,29 @@ async fn person_needs_a_role_and_an_own_user() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs pip"]
+async fn renewal_ends_when_the_provider_changes_a_person() {
+    let provider = IdentityProvider::start_confidential().await;
+    let cluster = single(&provider, Settings::new().with("api.token_lifetime", "30s"), "").await;
+    let api = cluster.api(0);
+    map_group(api, "readers", READONLY).await;
+    let alice = client(api, log_in(api, &provider, "alice").await);
+    let renew = async |api: &Api| api.post("/v1/token", json!({})).await.expect("the node responds");
+    let requests = provider.requests("/oauth2/token").await;
+    until("a renewal asks the provider", DEADLINE, async || {
+        renew(&alice).await.success();
+        if provider.requests("/oauth2/token").await > requests { Ok(()) } else { Err("no request".to_owned()) }
+    })
+    .await;
+    provider.set_person("alice", &["readers"]).await;
+    assert_refused(&renew(&alice).await, 403, "your roles have changed");
+    provider.set_person("alice", &["soc"]).await;
+    assert_eq!(status(&client(api, renew(&alice).await)).await, 200);
+    provider.disable("alice").await;
+    assert_refused(&renew(&alice).await, 403, "invalid_grant");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs pip"]
 async fn emergency_users_log_in_while_the_provider_is_down() {
     let mut provider = IdentityProvider::start().await;
     let mut cluster = single(&provider, Settings::new(), "name = \"Example\"\npassword_users = [\"wazuh\"]").await;
