@@ -1,7 +1,5 @@
 //! `muster agents remove`, `assign`, `respond` and `upgrade-custom`: one request for many agents.
 
-use std::io::{IsTerminal as _, stderr};
-
 use anyhow::ensure;
 use clap::Args;
 use muster_api::wazuh::agents::RemoveAgents;
@@ -77,11 +75,11 @@ pub struct CustomUpgradeArgs {
     /// Installer script inside the package. Default: upgrade.sh, or upgrade.bat on Windows.
     #[arg(long, value_name = "NAME")]
     installer: Option<String>,
-    /// Show the progress until the upgrade ends, and exit with an error if any agent fails. Default on a terminal.
+    /// Has no effect. Scripts for version 0.7.0 set it.
+    #[arg(long = "wait", hide = true)]
+    _wait: bool,
+    /// Print the command id, and return without waiting.
     #[arg(long)]
-    wait: bool,
-    /// Print the command id, and return without waiting. Default in scripts.
-    #[arg(long, conflicts_with = "wait")]
     no_wait: bool,
     #[command(flatten)]
     common: CommonArgs,
@@ -149,11 +147,11 @@ pub(super) async fn upgrade_custom(args: &CustomUpgradeArgs) -> anyhow::Result<(
     let sent = send(&mut client, &step, &agents, args.common.output).await?;
     let mut result = sent.conclude(args.common.output);
     for command in sent.commands {
-        if args.wait || (!args.no_wait && stderr().is_terminal()) {
+        if args.no_wait {
+            eprintln!("command {command}: to see its progress, run: muster commands show {command} --follow");
+        } else {
             eprintln!("command {command}: install {}", args.package);
             result = result.and(follow(&mut client, command).await);
-        } else {
-            eprintln!("command {command}: to see its progress, run: muster commands show {command} --follow");
         }
     }
     result

@@ -116,7 +116,8 @@ fn agent_gets_a_chosen_id_and_key_and_a_custom_package() {
     assert_eq!(user.json("agents key printer")["id"], "042");
 
     assert!(user.error("agents upgrade-custom 1 --package /tmp/a.wpk --yes", 64).contains("not a path"));
-    let upgrade = user.json("agents upgrade-custom 1 --package a.wpk --yes");
+    user.error("agents upgrade-custom 1 --package missing.wpk --yes", 1);
+    let upgrade = user.json("agents upgrade-custom 1 --package a.wpk --yes --no-wait");
     assert!(upgrade["agents"][0]["id"] == "001" && upgrade["commands"][0].is_u64(), "{upgrade}");
     assert_eq!(user.json("commands list")[0]["kind"], "upgrade");
 }
