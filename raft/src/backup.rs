@@ -12,4 +12,4 @@ mod seed_state;
 pub use salvage::Salvaged;
 pub use saved_state::SavedState;
 pub(crate) use seed_state::SeedState;
-pub use seed_state::{RestoreError, check_restore, restore};
+pub use seed_state::{RestoreError, check_restore, cluster_of, restore};

@@ -35,7 +35,7 @@ mod status;
 mod store;
 mod types;
 
-pub use backup::{RestoreError, Salvaged, SavedState, check_restore, restore};
+pub use backup::{RestoreError, Salvaged, SavedState, check_restore, cluster_of, restore};
 pub use blocking::{keep_spare_thread, runtime_builder};
 pub use clock::MAX_CLOCK_SKEW;
 pub use config::{ClusterId, MemberConfig, NotAClusterId, PeerTls, ReplicaConfig, Tuning};
@@ -43,6 +43,7 @@ pub use counters::{Counter, Counters, Durations};
 pub use error::{Fatal, NotApplied, ProposeError, ReadError, StartError};
 pub use membership::{Group, HealthPeriod, MembersChange, MembersError};
 pub use node_rpc::{NodeRpc, NodeRpcError, NodeRpcHandler, NodeRpcTopic};
+pub use peer::listener::wait_for_peer;
 pub use proposer::Proposed;
 pub use replica::{Progress, Replica, SharedReads, has_data};
 pub use state_machine::change_feed::{ChangeFeedReader, EntryChanges, FeedItem};

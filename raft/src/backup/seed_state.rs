@@ -18,7 +18,7 @@ use crate::error::StartError;
 use crate::membership::bootstrap::Bootstrap;
 use crate::state_machine::view::View;
 use crate::state_machine::{Restored, SnapshotDir, write_snapshot};
-use crate::store::{make_private, sync_directory};
+use crate::store::{Database, cluster_on, make_private, sync_directory};
 use crate::types::{StoredMembership, log_id};
 
 const NAME: &str = "beginning";
@@ -32,7 +32,7 @@ pub enum RestoreError {
     /// The cluster id is that of the old cluster, so nodes of both clusters could connect to each other.
     #[error(
         "the snapshot is from cluster {0}, but a restored cluster needs a new id, so that old and new nodes never connect: \
-         set a new cluster.id on every node, and create new certificates for peers"
+         set a new cluster.id on every node, and create new certificates for peers. `muster snapshot restore --replace` does both"
     )]
     SameCluster(ClusterId),
     /// The id of the old cluster is unknown, so it may be that of the new one.
@@ -98,6 +98,17 @@ pub fn check_restore(saved: &SavedState, data_dir: &Path, cluster: &ClusterId) -
         }
     }
     Ok(())
+}
+
+/// Returns the id of the cluster that the data directory of a stopped node belongs to. Returns `None` if the directory is
+/// empty or unreadable.
+pub fn cluster_of(data_dir: &Path) -> Option<String> {
+    if let Some(SeedState(path)) = SeedState::find(data_dir) {
+        return SavedState::read(BufReader::new(File::open(path).ok()?)).ok()?.cluster;
+    }
+    // Opening the database would create a missing one.
+    let log = Some(data_dir.join("log")).filter(|log| log.exists())?;
+    cluster_on(&Database::open(&log).ok()?).ok()
 }
 
 fn write(seed: &SavedState, data_dir: &Path) -> io::Result<()> {

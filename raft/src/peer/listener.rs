@@ -1,6 +1,7 @@
 //! Accepts connections of peers.
 
 use std::io;
+use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
@@ -23,9 +24,10 @@ use super::certificate::node_in;
 use super::handshake_limit::Handshakes;
 use super::probe::SERVER_NAME as PROBE;
 use super::tls::ServerTls;
-use crate::config::ClusterId;
+use crate::config::{ClusterId, PeerTls};
 use crate::counters::Counters;
 use crate::engine::monitor::RaftMonitor;
+use crate::error::StartError;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 const HANDSHAKES_MAX: usize = 1024;
@@ -95,6 +97,28 @@ pub(crate) fn incoming(
         }
     });
     ReceiverStream::new(stream)
+}
+
+/// Listens in place of a node that has not started yet, until another node of `cluster` connects. Returns that node.
+///
+/// # Errors
+/// If the certificates are unusable, or the port is in use.
+pub async fn wait_for_peer(
+    address: SocketAddr,
+    tls: &PeerTls,
+    cluster: &ClusterId,
+    node: NodeId,
+) -> Result<NodeId, StartError> {
+    let acceptor = TlsAcceptor::from(ServerTls::new(tls, cluster, node)?.0.get());
+    let failed = |source| StartError::Listen { address, source };
+    let listener = TcpListener::bind(address).await.map_err(failed)?;
+    loop {
+        let (tcp, _) = listener.accept().await.map_err(failed)?;
+        let handshake = tokio::time::timeout(HANDSHAKE_TIMEOUT, shake_hands(tcp, acceptor.clone(), cluster));
+        if let Ok(Ok((_, Caller(peer)))) = handshake.await {
+            return Ok(peer);
+        }
+    }
 }
 
 async fn shake_hands(
