@@ -96,7 +96,9 @@ impl Authority {
         ensure!(is_valid, "the certificate has expired, or is from another authority");
         let (_, parsed) = parse_x509_certificate(&present).context("the certificate is damaged")?;
         let names = parsed.subject_alternative_name()?.into_iter().flat_map(|names| &names.value.general_names);
-        let (_, node) = names.into_iter().find_map(node_of).context("this is not a node certificate")?;
+        let (cluster, node) = names.into_iter().find_map(node_of).context("this is not a node certificate")?;
+        // The authority may have signed for the cluster before a restore too.
+        ensure!(cluster == self.cluster, "the certificate is from the cluster {cluster}");
         let known = hosts(&present);
         let all = Vec::from_iter(known.iter().cloned().chain(further.into_iter().filter(|host| !known.contains(host))));
         Ok((node, self.certify(node, &all, &parsed.public_key().subject_public_key.data)?))
