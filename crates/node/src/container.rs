@@ -14,6 +14,7 @@ mod install;
 mod layout;
 mod node_files;
 mod node_process;
+mod pod_restore;
 mod setup;
 mod supervisor;
 
@@ -53,6 +54,8 @@ pub(crate) enum ContainerCommand {
     Health(Layout),
     /// Copies a pod's files from the Helm chart's Secrets.
     CopyFiles(CopyFilesArgs),
+    /// Holds a pod of the Helm chart back until `muster container restore` has run in one of the pods.
+    AwaitRestore(pod_restore::PodArgs),
     /// Prints a setting of a muster.toml, for the scripts of the Compose deployments.
     #[command(hide = true)]
     Setting(SettingArgs),
@@ -69,6 +72,7 @@ pub(crate) async fn run(command: &ContainerCommand) -> Result<(), Failure> {
         ContainerCommand::Undo(layout) => setup::undo(layout),
         ContainerCommand::Health(layout) => health(layout).await,
         ContainerCommand::CopyFiles(args) => copy_files::run(args).await,
+        ContainerCommand::AwaitRestore(args) => return pod_restore::wait(args).await,
         ContainerCommand::Setting(args) => compose_settings::print(args),
         ContainerCommand::Configure(args) => compose_settings::configure(args),
     };

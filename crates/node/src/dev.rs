@@ -7,7 +7,7 @@ mod secrets;
 mod text;
 mod user_sections;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
@@ -15,10 +15,13 @@ use muster_simulator::DemoFleet;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 
-use crate::config::ConfigError;
+use crate::config::dev_cluster::CLUSTER_ID;
+use crate::config::{Config, ConfigError};
 use crate::failure::{Exit, Failure};
 use crate::health;
+use crate::restore::{Backup, Report, RestoreOptions};
 use crate::serve::port_check;
+use crate::snapshot::{IdentityArgs, SeedArgs};
 use child::Node;
 use fleet::StartedFleet;
 use layout::{LAST_BASE_PORT, Layout};
@@ -45,6 +48,13 @@ pub(crate) struct DevArgs {
     #[arg(long, value_name = "N", default_value_t = 0, overrides_with = "agents")]
     #[arg(value_parser = clap::value_parser!(u32).range(..=100_000))]
     pub(crate) agents: u32,
+    /// Start from this backup, for example to rehearse a restore. It can be from any cluster: wazuh and wazuh-wui get the
+    /// password of this one. The previous state is set aside.
+    #[arg(long, value_name = "BACKUP")]
+    pub(crate) restore: Option<PathBuf>,
+    /// File with the age private key, for an encrypted backup.
+    #[arg(long, value_name = "FILE", requires = "restore")]
+    pub(crate) identity: Option<PathBuf>,
 }
 
 /// Runs `muster dev`. Returns after all nodes have stopped.
@@ -64,6 +74,10 @@ pub(crate) async fn run(args: &DevArgs) -> Result<(), Failure> {
     configs.iter().try_for_each(port_check::check).map_err(|failure| text::taken(failure, &layout))?;
     let demo = fleet::of(&layout, args.agents as usize);
     demo.reserve_files().map_err(failed)?;
+    let report = match &args.restore {
+        Some(file) => Some(restore(file, args, &layout, configs).await?),
+        None => None,
+    };
     let program = std::env::current_exe().map_err(|error| failed(error.into()))?;
     let (ends, mut ended) = mpsc::unbounded_channel();
     let mut nodes = Vec::new();
@@ -79,6 +93,7 @@ pub(crate) async fn run(args: &DevArgs) -> Result<(), Failure> {
             _ = terminate.recv() => break,
             started = &mut starting, if !has_started => {
                 text::ready(&layout, &started);
+                report.iter().for_each(|report| print!("{report}"));
                 (has_started, agents) = (true, started.ok().flatten());
             }
             Some(end) = ended.recv() => {
@@ -105,6 +120,18 @@ pub(crate) async fn run(args: &DevArgs) -> Result<(), Failure> {
     text::left(&layout);
     eprintln!("stopped; run `muster dev` again to continue with the same data");
     Ok(())
+}
+
+/// Replaces the state of the stopped cluster with a backup.
+async fn restore(file: &Path, args: &DevArgs, layout: &Layout, mut configs: Vec<Config>) -> Result<Report, Failure> {
+    let identity = IdentityArgs { identity: args.identity.clone() };
+    let backup = Backup::read(file, &RestoreOptions { identity, seed: SeedArgs::NEW_PASSWORDS, new_authority: false })?;
+    let mut first = configs.remove(0);
+    first.cluster.id = format!("{CLUSTER_ID}-{:08x}", rand::random::<u32>()).parse().expect("the id is valid");
+    let others = Vec::from_iter(configs.into_iter().map(|config| config.node.data_dir));
+    let report = backup.restore(&first, &others).await?;
+    let prepared = secrets::change_cluster(layout, &first.cluster.id).and_then(|()| secrets::prepare(layout));
+    prepared.map(|_| report).map_err(|error| Failure::new(Exit::Other, error))
 }
 
 /// Waits until the cluster is ready, and starts the simulated agents. If they cannot start, the cluster runs without them.

@@ -27,6 +27,7 @@ mod metrics;
 mod new_passwords;
 mod notify;
 mod password_generator;
+mod restore;
 mod run;
 mod serve;
 mod snapshot;

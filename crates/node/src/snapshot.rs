@@ -1,9 +1,9 @@
 //! `muster snapshot`: saves the state of a cluster, and starts a new cluster from it.
 
 mod manager_agents;
+mod replacement;
 mod seed;
 
-use std::fs::File;
 use std::io;
 use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
@@ -17,15 +17,16 @@ use muster_cli::input::local_path::is_stream;
 use muster_cli::output::{ResultOutput, stream};
 use muster_cli::snapshot::download;
 use muster_control::LogIndex;
-use muster_manager::setup::Account;
 use muster_raft::{ClusterId, Salvaged, SavedState};
 use serde_json::json;
 
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
-use crate::new_passwords::NewPasswords;
+use crate::manager::safe_input;
+use crate::restore::{Backup, Report, RestoreOptions, newest_backup};
 use crate::snapshot_file;
 use crate::snapshot_file::{Identities, Recipients, SnapshotFileError, Unfinished};
+use replacement::{RejoinArgs, ReplaceArgs};
 pub(crate) use seed::SeedArgs;
 
 /// Saves the state of a cluster, checks a saved state, and starts a new cluster from it.
@@ -39,9 +40,14 @@ pub(crate) enum SnapshotCommand {
     Inspect(InspectArgs),
     /// Starts a new cluster from a snapshot.
     ///
-    /// The command creates the data directory of one node. All other nodes start with empty data directories. If
-    /// `muster host` has set up your hosts, use `muster host restore` instead.
+    /// The command is for nodes that were set up by hand. Run it on one of them, with --replace. Without that option, you
+    /// first give all nodes a new cluster.id, new certificates and empty data directories yourself. Other installations have
+    /// `muster host restore`, `muster container restore` and `muster dev --restore`.
     Restore(RestoreArgs),
+    /// Moves a stopped node to the cluster that `muster snapshot restore --replace` has started.
+    ///
+    /// The node keeps its settings and its waiting events. Its previous state moves to before-TIME in its data directory.
+    Rejoin(RejoinArgs),
     /// Recovers a snapshot from the data directory of a stopped node.
     ///
     /// Use it if there is no quorum for `muster snapshot save`, or if a log entry crashes the nodes. The snapshot is
@@ -67,11 +73,11 @@ pub(crate) struct SaveArgs {
 }
 
 /// Option of the commands that read a snapshot.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(crate) struct IdentityArgs {
     /// File with the age private key, for an encrypted snapshot.
     #[arg(long, value_name = "FILE")]
-    identity: Option<PathBuf>,
+    pub(crate) identity: Option<PathBuf>,
 }
 
 impl IdentityArgs {
@@ -87,7 +93,7 @@ impl IdentityArgs {
 /// Arguments of `muster snapshot inspect`.
 #[derive(Debug, Args)]
 pub(crate) struct InspectArgs {
-    /// Snapshot file, or - for standard input.
+    /// Snapshot file, a directory for its newest backup, or - for standard input.
     file: PathBuf,
     #[command(flatten)]
     identity: IdentityArgs,
@@ -98,19 +104,18 @@ pub(crate) struct InspectArgs {
 /// Arguments of `muster snapshot restore`.
 #[derive(Debug, Args)]
 pub(crate) struct RestoreArgs {
-    /// Snapshot file, or - for standard input.
+    /// Snapshot file, a directory for its newest backup, or - for standard input.
     file: PathBuf,
-    #[command(flatten)]
-    identity: IdentityArgs,
-    /// Configuration file of the node. Its data directory must be empty. cluster.id must be a new id.
+    /// Configuration file of the node.
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// The previous cluster.id. Needed only for a file copied from raft/snapshots in a data directory. All other
-    /// snapshots already contain the cluster id.
+    #[command(flatten)]
+    replace: ReplaceArgs,
+    /// The previous cluster.id. Needed only without --replace, for a file copied from raft/snapshots in a data directory.
     #[arg(long, value_name = "ID")]
     from_cluster: Option<ClusterId>,
     #[command(flatten)]
-    seed: SeedArgs,
+    options: RestoreOptions,
     #[command(flatten)]
     output: ResultOutput,
 }
@@ -153,6 +158,7 @@ pub(crate) async fn run(command: &SnapshotCommand) -> Result<(), Failure> {
             describe(&read(&args.file, &args.identity)?, args.output).map_err(|error| Failure::new(Exit::Other, error))
         }
         SnapshotCommand::Restore(args) => restore(args).await,
+        SnapshotCommand::Rejoin(args) => replacement::rejoin(args),
         SnapshotCommand::Salvage(args) => salvage(args).await,
     }
 }
@@ -220,69 +226,65 @@ async fn salvaged_state(config: &Config, before: Option<u64>) -> Result<SavedSta
 }
 
 async fn restore(args: &RestoreArgs) -> Result<(), Failure> {
+    let backup = Backup::read(&args.file, &args.options)?;
+    let (config, report) = if args.replace.replace {
+        replacement::restore(&args.replace, &args.options, &args.config, backup).await?
+    } else {
+        restore_on_empty_node(args, backup).await?
+    };
+    let value = json!({
+        "data_dir": config.node.data_dir.to_string_lossy(), "cluster": config.cluster.id.as_str(), "agents": report.agents,
+        "new_passwords": report.has_new_passwords, "todo": report.todo,
+    });
+    args.output.print(&value, &report.to_string()).map_err(|error| Failure::new(Exit::Other, error))
+}
+
+/// Restores a backup on a node for which the operator has prepared the new identity.
+async fn restore_on_empty_node(args: &RestoreArgs, mut backup: Backup) -> Result<(Config, Report), Failure> {
     let config = Config::load(&args.config)?;
+    if args.options.new_authority {
+        return Err(Failure::message(Exit::Usage, "--new-authority needs --replace"));
+    }
     if config.cluster.join {
         let why = "cluster.join = true: a node that starts a new cluster cannot join one; remove the key, and list all nodes in cluster.members";
         return Err(Failure::message(Exit::Usage, why));
     }
-    let mut saved = read(&args.file, &args.identity)?;
-    let control = &saved.view.control;
-    let would_open =
-        control.enrollment_access().is_some() && crate::config::enrollment_record::of_backup(control).is_none();
-    if config.enrollment.uses_cluster_password && would_open {
-        let why = "a backup from before version 0.8.0 has no enrollment password: set enrollment.password_file, or enrollment.allow_no_password = true";
-        return Err(Failure::message(Exit::Usage, why));
-    }
-    let notes = args.seed.prepare(&mut saved, config.manager.as_ref());
-    saved.cluster = saved.cluster.or_else(|| args.from_cluster.as_ref().map(ToString::to_string));
-    let this_user = Account::new(rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw());
-    args.seed.write(&mut saved, &config, &this_user).await?;
-    notes.iter().for_each(|note| eprintln!("{note}"));
-    let has_new_passwords =
-        args.seed.new_passwords && NewPasswords::settle(&saved.view.control, &config.node.data_dir)?;
-    let passwords = if has_new_passwords { "the users wazuh and wazuh-wui have new passwords\n" } else { "" };
-    let others: Vec<String> = (config.cluster.members.iter().map(|member| member.node_id))
-        .filter(|node| *node != config.node.id)
-        .map(|node| node.to_string())
-        .collect();
-    let next_step = match &others[..] {
-        [] => "start this node".to_owned(),
-        _ => format!("start this node, and start the nodes {} with empty data directories", others.join(" and ")),
-    };
-    let (directory, cluster, agents) =
-        (config.node.data_dir.to_string_lossy(), config.cluster.id.to_string(), agents(&saved));
-    let text = format!("{passwords}{directory}: new cluster {cluster} with {agents} agents\n{next_step}\n");
-    let value =
-        json!({ "data_dir": directory, "cluster": cluster, "agents": agents, "new_passwords": has_new_passwords });
-    args.output.print(&value, &text).map_err(|error| Failure::new(Exit::Other, error))
+    let saved = &mut backup.saved;
+    saved.cluster = saved.cluster.take().or_else(|| args.from_cluster.as_ref().map(ToString::to_string));
+    muster_raft::check_restore(saved, &config.node.replica_dir(), &config.cluster.id)?;
+    let mut report = backup.restore(&config, &[]).await?;
+    report
+        .todo
+        .insert(0, "Start this node, and the other nodes in cluster.members with empty data directories.".to_owned());
+    Ok((config, report))
 }
 
 fn agents(saved: &SavedState) -> usize {
     saved.view.control.agents().len()
 }
 
-fn read(path: &Path, identity: &IdentityArgs) -> Result<SavedState, Failure> {
-    read_with(|path| File::open(path), path, identity)
-}
-
-/// Reads and checks a snapshot from the file that `open` returns.
-pub(crate) fn read_with(
-    open: fn(&Path) -> io::Result<File>,
-    path: &Path,
-    identity: &IdentityArgs,
-) -> Result<SavedState, Failure> {
+/// Reads and checks a snapshot: a file, standard input, or the newest backup in a directory.
+pub(crate) fn read(path: &Path, identity: &IdentityArgs) -> Result<SavedState, Failure> {
     let usage = |error| Failure::new(Exit::Usage, error);
     let identities = identity.identity.as_deref().map(Identities::read).transpose().map_err(usage)?;
     let (name, saved) = if is_stream(path) {
         ("standard input".to_owned(), snapshot_file::read(io::stdin().lock(), identities.as_ref()))
     } else {
-        let file = open(path).with_context(|| format!("cannot read {}", path.display())).map_err(usage)?;
+        let path = backup_file(path).map_err(usage)?;
+        let file = safe_input::open(&path).with_context(|| format!("cannot read {}", path.display())).map_err(usage)?;
         (path.display().to_string(), snapshot_file::read(file, identities.as_ref()))
     };
     saved.map_err(|error| {
         let exit = if matches!(error, SnapshotFileError::NoIdentity) { Exit::Usage } else { Exit::Data };
         Failure::message(exit, format!("{name} {error}; nothing was changed"))
     })
+}
+
+fn backup_file(path: &Path) -> anyhow::Result<PathBuf> {
+    if !path.is_dir() {
+        return Ok(path.to_owned());
+    }
+    newest_backup(path)?.with_context(|| format!("{} has no backup", path.display()))
 }
 
 /// Prints a summary of a snapshot.
@@ -311,7 +313,7 @@ pub(crate) fn description(saved: &SavedState, hash: &str) -> String {
     )
 }
 
-fn timestamp_text(seconds: u64) -> String {
+pub(crate) fn timestamp_text(seconds: u64) -> String {
     let at = i64::try_from(seconds).ok().and_then(|seconds| time::OffsetDateTime::from_unix_timestamp(seconds).ok());
     let format = time::macros::format_description!("[year]-[month]-[day] [hour]:[minute]:[second] UTC");
     at.and_then(|at| at.format(format).ok()).unwrap_or_else(|| format!("second {seconds}"))

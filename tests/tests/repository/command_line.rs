@@ -9,7 +9,7 @@ use clap::{Arg, Command};
 use crate::workspace::{files, root, rust_files};
 
 /// Commands for which JSON has no meaning, with the reason.
-const WITHOUT_JSON: [(&str, &str); 15] = [
+const WITHOUT_JSON: [(&str, &str); 16] = [
     ("serve", "it runs until it is stopped, and its configuration selects the format of its log"),
     ("dev", "it runs until it is stopped"),
     ("completion", "it prints a script for a shell"),
@@ -21,6 +21,7 @@ const WITHOUT_JSON: [(&str, &str); 15] = [
     ("container install", "its output is the log of a container"),
     ("container run", "its output is the log of a container"),
     ("container undo", "its output is the log of a container"),
+    ("container await-restore", "its output is the log of a container"),
     ("container copy-files", "its output is the log of a container"),
     ("container health", "probes read its exit code, and `muster manager check` has the details"),
     ("container setting", "only the scripts of the Compose deployments run it"),

@@ -2,9 +2,12 @@
 //!
 //! The node cannot mount only these files itself. All pods of a release have the same volumes, and a mount of a single
 //! file never gets a changed Secret.
+//!
+//! The node's certificate is issued here, so a new node id or cluster id needs no change of the Secret. The key of the authority
+//! is not copied.
 
 use std::collections::BTreeMap;
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -14,6 +17,9 @@ use anyhow::Context;
 use clap::Args;
 use muster_cli::private_files::{create_dir, write_private};
 use tokio::signal::unix::{SignalKind, signal};
+
+use crate::certs::{Authority, Pair, hosts_in_pem};
+use crate::config::Config;
 
 /// Interval for looking at the Secrets.
 const INTERVAL: Duration = Duration::from_secs(1);
@@ -33,7 +39,8 @@ pub(crate) struct CopyFilesArgs {
     /// Directory to copy the node's files to.
     #[arg(value_name = "TARGET")]
     target: PathBuf,
-    /// Name of the pod. Its node gets POD.toml, POD.pem and POD.key.
+    /// Name of the pod. Its node gets POD.toml, and POD.pem and POD.key. If these two are missing, it gets a certificate
+    /// that ca.key has signed.
     #[arg(long, value_name = "POD")]
     pod: String,
     /// Additional file to copy from the `nodes` volume.
@@ -130,10 +137,35 @@ impl Version {
             let key = read(server.join("tls.key"))?.context("certificates.serverSecret has no tls.key")?;
             add("server.key".into(), Some(key));
         }
+        if !files.contains_key(OsStr::new("peer.pem"))
+            && let Some(key) = read(self.nodes.join("ca.key"))?
+            && files.contains_key(OsStr::new(CONFIGURATION))
+        {
+            let Pair { certificate, key } =
+                certify(&files, key, &args.target).context("cannot issue the certificate")?;
+            files.extend([("peer.pem".into(), certificate.into_bytes()), ("peer.key".into(), key.into_bytes())]);
+        }
         // Files that the kubelet has just deleted would look as if they had left the Secret.
         anyhow::ensure!(*self == Self::current(&args.secrets)?, "a Secret changed while it was read");
         Ok(files)
     }
+}
+
+/// Returns a certificate for the node with these files. It also names the public hosts, for agents of Wazuh 5.x.
+///
+/// The certificate in `target` stays while it fits, because a starting node could read a key and a certificate of two pairs.
+fn certify(files: &Files, authority_key: Vec<u8>, target: &Path) -> anyhow::Result<Pair> {
+    let text = |name: &str| String::from_utf8_lossy(files.get(OsStr::new(name)).map_or(&[][..], Vec::as_slice));
+    let config = Config::parse(&text(CONFIGURATION), &target.join(CONFIGURATION))?;
+    let authority = Authority::among(&text("ca.pem"), String::from_utf8(authority_key)?, config.cluster.id.clone())?;
+    let (node, mut hosts) = (config.node.id, hosts_in_pem(&text("server.pem")));
+    hosts.push(config.node.address);
+    let fits = |pair: &Pair| {
+        let certified = hosts_in_pem(&pair.certificate);
+        authority.has_issued(pair, node)
+            && pair.missing_hosts(&hosts).iter().all(|host| certified.iter().any(|it| it == host))
+    };
+    Ok(Pair::load(target, "peer").ok().flatten().filter(fits).map_or_else(|| authority.issue(node, &hosts), Ok)?)
 }
 
 /// Writes the files, and deletes those of the previous copy that are not among them.
@@ -167,6 +199,7 @@ mod tests {
     use std::os::unix::fs::symlink;
 
     use super::*;
+    use crate::config::MINIMAL;
 
     fn arguments(directory: &Path) -> CopyFilesArgs {
         let (secrets, target) = (directory.join("secrets"), directory.join("files"));
@@ -193,6 +226,29 @@ mod tests {
         assert_eq!(version.read(&args).unwrap().len(), 2);
         project(&args, "second", &["pod-0.pem", "pod-0.key"]);
         assert_eq!(version.read(&args).unwrap_err().to_string(), "a Secret changed while it was read");
+    }
+
+    #[test]
+    fn pod_gets_a_certificate_for_its_ids_but_not_the_key_of_the_authority() {
+        let directory = tempfile::tempdir().unwrap();
+        let (args, authority) = (arguments(directory.path()), Authority::create("a".parse().unwrap()).unwrap());
+        let copy = |version: &str, cluster: &str| {
+            project(&args, version, &[]);
+            let config = MINIMAL.replace("id = \"a\"", &format!("id = \"{cluster}\""));
+            for (name, text) in
+                [("ca.pem", authority.certificate()), ("ca.key", authority.key()), ("pod-0.toml", &config)]
+            {
+                fs::write(args.secrets.join("nodes/..data").join(name), text).unwrap();
+            }
+            update(&args, None).unwrap();
+            Pair::load(&args.target, "peer").unwrap().unwrap()
+        };
+        let (first, node) = (copy("first", "a"), muster_control::NodeId::new(1));
+        assert!(authority.has_issued(&first, node) && !args.target.join("ca.key").exists());
+        assert_eq!(copy("second", "a"), first);
+        let restored =
+            Authority::among(authority.certificate(), authority.key().to_owned(), "b".parse().unwrap()).unwrap();
+        assert!(restored.has_issued(&copy("third", "b"), node));
     }
 
     #[test]

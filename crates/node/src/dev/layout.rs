@@ -125,6 +125,11 @@ impl Layout {
         &self.dir
     }
 
+    /// Returns the path of the file with the id of a restored cluster.
+    pub(super) fn restored_id(&self) -> PathBuf {
+        self.dir.join("cluster-id")
+    }
+
     /// Returns the path of the file with the password of the user `wazuh`.
     pub(super) fn password(&self) -> PathBuf {
         self.dir.join("password")

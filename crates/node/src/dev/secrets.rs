@@ -10,6 +10,7 @@ use muster_cli::input::exposed_file::warn_if_exposed;
 use muster_cli::input::text_file;
 use muster_cli::private_files::{create_dir, write_private};
 use muster_control::NodeId;
+use muster_raft::ClusterId;
 
 use super::layout::{DATA_DIR, Layout, NodeLayout};
 use super::user_sections::user_sections;
@@ -23,7 +24,9 @@ use crate::password_generator;
 pub(super) fn prepare(layout: &Layout) -> anyhow::Result<Vec<Config>> {
     create_dir(layout.dir()).with_context(|| format!("cannot create {}", layout.dir().display()))?;
     let hosts = ["localhost".to_owned(), "127.0.0.1".to_owned()];
-    let authority = Authority::keep(layout.dir(), CLUSTER_ID.parse()?)?;
+    let restored = read_existing(&layout.restored_id())?;
+    let cluster = restored.lines().next().unwrap_or(CLUSTER_ID);
+    let authority = Authority::keep(layout.dir(), cluster.parse()?)?;
     keep_self_signed(layout.dir(), "server", &hosts)?;
     let password = keep_password(&layout.password())?;
     // The nodes check `server.key` themselves.
@@ -36,7 +39,7 @@ pub(super) fn prepare(layout: &Layout) -> anyhow::Result<Vec<Config>> {
         if Pair::load(dir, "peer")?.is_none() {
             authority.issue(NodeId::new(node.number as u64), &hosts)?.save(dir, "peer")?;
         }
-        let mut text = configuration(layout, &node, &password);
+        let mut text = configuration(layout, &node, cluster, &password);
         // The full error would quote a line, which may have a password.
         let added = user_sections(&read_existing(&node.config)?, &text)
             .map_err(|error| anyhow::anyhow!("{} is not valid TOML: {}", node.config.display(), error.message()))?;
@@ -48,6 +51,14 @@ pub(super) fn prepare(layout: &Layout) -> anyhow::Result<Vec<Config>> {
             .with_context(|| format!("cannot write {}", node.config.display()))?;
     }
     Ok(configs)
+}
+
+/// Makes the next [`prepare`] write the configurations and certificates of a restored cluster.
+pub(super) fn change_cluster(layout: &Layout, cluster: &ClusterId) -> anyhow::Result<()> {
+    for node in layout.nodes() {
+        std::fs::remove_file(node.config.with_file_name("peer.pem"))?;
+    }
+    Ok(write_private(&layout.restored_id(), format!("{cluster}\n").as_bytes())?)
 }
 
 /// Returns the text of a file, or an empty text if there is no file.
@@ -74,7 +85,7 @@ fn keep_password(path: &Path) -> anyhow::Result<Secret> {
 /// Returns the configuration of one node. Its paths are relative, so the directory can be moved.
 ///
 /// Do not add a section: users may have appended it to their files.
-fn configuration(layout: &Layout, node: &NodeLayout, password: &Secret) -> String {
+fn configuration(layout: &Layout, node: &NodeLayout, cluster: &str, password: &Secret) -> String {
     let (mut members, mut consoles) = (String::new(), String::new());
     for member in layout.nodes() {
         let _ = write!(consoles, "\"https://{}\", ", member.api);
@@ -91,7 +102,7 @@ address = "127.0.0.1"
 data_dir = "{DATA_DIR}"
 
 [cluster]
-id = "{CLUSTER_ID}"
+id = "{cluster}"
 members = [
 {members}]
 
@@ -185,7 +196,7 @@ mod tests {
     fn every_other_section_can_be_appended() {
         let layout = Layout::new("dev".into(), None);
         let node = layout.node(1);
-        let written = configuration(&layout, &node, &password_generator::generate());
+        let written = configuration(&layout, &node, CLUSTER_ID, &password_generator::generate());
         for name in ["agents", "manager", "events", "stream", "backup", "upgrades", "upstream", "notify", "log"] {
             let config = Config::parse(&format!("{written}\n[{name}]\n"), &node.config).expect(name);
             assert!(!config.lacks_event_receiver(), "{name}");
@@ -196,7 +207,7 @@ mod tests {
     fn other_clusters_still_need_an_event_receiver() {
         let layout = Layout::new("dev".into(), None);
         let node = layout.node(1);
-        let written = configuration(&layout, &node, &password_generator::generate());
+        let written = configuration(&layout, &node, CLUSTER_ID, &password_generator::generate());
         let lacks_receiver = |from: &str, to: &str| {
             Config::parse(&written.replace(from, to), &node.config).unwrap().lacks_event_receiver()
         };

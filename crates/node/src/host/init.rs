@@ -28,6 +28,7 @@ use crate::manager::enrollment::{ManagerEnrollment, STAYS_OPEN};
 use crate::manager_users::ManagerUsers;
 use crate::new_passwords::PASSWORDS;
 use crate::password_generator;
+use crate::restore::todo_text;
 use crate::snapshot_file::{generate_key, public_key_in};
 
 /// The section of the manual that lists the replacements for those checks.
@@ -80,12 +81,16 @@ pub(super) async fn run(args: &InitArgs) -> anyhow::Result<()> {
         return Ok(());
     }
     Runner::new(&machine, &mut journal, Options { hosts: args.hosts, ..Options::default() }).set_up().await?;
-    report(args, &machine, &journal, stage != Stage::Complete, false)
+    report(args, &machine, &journal, stage != Stage::Complete, false, &[])
 }
 
-/// Creates a certificate authority, and returns its files and those of the first node.
-pub(super) fn certificates(cluster: ClusterId, config: &Config) -> anyhow::Result<BTreeMap<String, String>> {
-    let authority = Authority::create(cluster)?;
+/// Returns the files of the certificate authority and of the first node. Creates an authority, unless one is `kept`.
+pub(super) fn certificates(
+    kept: Option<Authority>,
+    cluster: ClusterId,
+    config: &Config,
+) -> anyhow::Result<BTreeMap<String, String>> {
+    let authority = kept.map_or_else(|| Authority::create(cluster), Ok)?;
     let pair = authority.issue(NodeId::new(FIRST_NODE), &config.certified_hosts(Some(&config.node.address)))?;
     let files = [
         (AUTHORITY, authority.certificate()),
@@ -106,6 +111,7 @@ pub(super) fn draft_first_node(
     journal: &mut Journal,
     draft: &mut Draft<'_>,
     cluster: &str,
+    kept_authority: Option<Authority>,
     access: Option<&EnrollmentAccess>,
 ) -> anyhow::Result<String> {
     let mut settings = json!({
@@ -156,7 +162,7 @@ pub(super) fn draft_first_node(
     {
         draft.notes.push(STAYS_OPEN.to_owned());
     }
-    for (name, content) in certificates(config.cluster.id.clone(), &config)? {
+    for (name, content) in certificates(kept_authority, config.cluster.id.clone(), &config)? {
         journal.write(machine, &name, &content)?;
     }
     let (config, details) = draft.check(machine, journal)?;
@@ -181,7 +187,7 @@ async fn plan(args: &InitArgs, machine: &Machine, journal: &mut Journal) -> anyh
     let mut draft = Draft::new(&args.draft, machine, ELSEWHERE, &args.floating_address).await?;
     ensure!(!draft.is_wazuh("worker"), "this manager is a worker; run `muster host init` on the Wazuh master");
     let access = (manager_enrollment(&draft)? == ManagerEnrollment::UsedOpenly).then_some(&EnrollmentAccess::Open);
-    let mut details = draft_first_node(args, machine, journal, &mut draft, "muster", access)?;
+    let mut details = draft_first_node(args, machine, journal, &mut draft, "muster", None, access)?;
     let mut steps = vec!["Create a cluster, with its certificates and configuration in /etc/muster.".to_owned()];
     let Some(home) = journal.home() else {
         steps.push("Enable and start muster.".to_owned());
@@ -201,13 +207,14 @@ async fn plan(args: &InitArgs, machine: &Machine, journal: &mut Journal) -> anyh
     Ok(draft.plan(&details, &steps))
 }
 
-/// Prints how to log in, and the commands for the other hosts.
+/// Prints how to log in, the commands for the other hosts, and what a restore leaves to do.
 pub(super) fn report(
     args: &InitArgs,
     machine: &Machine,
     journal: &Journal,
     is_changed: bool,
     has_new_passwords: bool,
+    todo: &[String],
 ) -> anyhow::Result<()> {
     let (config, now) = (&machine.config()?, std::time::UNIX_EPOCH.elapsed()?.as_secs());
     let valid = journal.invitations.iter().filter(|created| created.expires_at.timestamp().as_secs() > now);
@@ -256,8 +263,13 @@ pub(super) fn report(
         None => "\nTo add a host, run `muster host token` here.\n".to_owned(),
     });
     let api = if has_only_wildcard { api_address(config) } else { api };
-    let result = json!({
+    let mut result = json!({
         "changed": is_changed, "node_id": config.node.id.get(), "api": format!("https://{api}"), "tokens": tokens,
     });
-    args.draft.output.print(&result, &lines.join("\n"))
+    let mut text = lines.join("\n");
+    if !todo.is_empty() {
+        result["todo"] = json!(todo);
+        text += &todo_text(todo);
+    }
+    args.draft.output.print(&result, &text)
 }

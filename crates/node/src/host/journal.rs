@@ -47,6 +47,9 @@ pub(super) struct Journal {
     pub(super) own_keys: Option<String>,
     /// Identifies the backup and the options with which `restore` began.
     pub(super) backup: Option<String>,
+    /// Whether `restore` has kept the key of the previous certificate authority.
+    #[serde(default)]
+    pub(super) keeps_authority: bool,
     /// Files for `/etc/muster` that wait until the previous node has stopped.
     #[serde(default)]
     pub(super) pending_files: BTreeMap<String, String>,

@@ -46,13 +46,6 @@ pub(super) fn plan(machine: &Machine, previous: &Journal, new: Identity) -> anyh
             progress!("warning: the manager may not start again: {error:#}");
         }
     }
-    if config.https_agents.listen.is_some()
-        && config.https_agents.certificate.as_ref() == Some(&config.peers.certificate)
-    {
-        progress!(
-            "warning: Wazuh 5.x agents will refuse the new certificate; see docs/operations/certificates.md#replace-the-authority"
-        );
-    }
     let mut keys = vec![
         ("node.id", Some(Value::try_from(new.node_id)?)),
         ("cluster.id", Some(new.cluster_id.into())),

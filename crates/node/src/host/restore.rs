@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use anyhow::{Context, Error, ensure};
 use clap::Args;
 use muster_manager::Home;
-use muster_raft::SavedState;
+use muster_raft::{ClusterId, SavedState};
 use serde_json::json;
 
 use super::draft::{Draft, START_STEP, STOP_STEP, plan_text, restart_step};
@@ -15,26 +15,29 @@ use super::login::LoginArgs;
 use super::machine::{CONFIG, Machine};
 use super::manager_files;
 use super::replacement::{self, Identity};
-use super::runner::first_node::Backup;
+use super::runner::first_node;
 use super::runner::{Options, Runner};
 use super::state::{Request, Stage, Start};
-use crate::certs::with_port;
+use crate::certs::{Authority, with_port};
+use crate::config::host_files::{AUTHORITY, AUTHORITY_KEY};
 use crate::failure::{Exit, Failure};
-use crate::manager::safe_input;
-use crate::snapshot::{self, IdentityArgs, SeedArgs};
+use crate::restore::{Backup, RestoreOptions, new_cluster_id};
+use crate::snapshot;
 
-const RESTORE_STEP: &str = "Start a new cluster from the backup, with a new certificate authority.";
+const RESTORE_STEP: &str = "Start a new cluster from the backup.";
 
 /// Arguments of `muster host restore`.
 #[derive(Debug, Args)]
 pub(crate) struct RestoreArgs {
-    /// Backup file, for example from /var/lib/muster-backups or from `muster snapshot save`.
+    /// Backup file, or a directory such as /var/lib/muster-backups for its newest backup.
     #[arg(value_name = "BACKUP")]
     file: PathBuf,
+    /// Key of the certificate authority, so that clients keep trusting the cluster. On a new host, ca.pem must be beside it.
+    /// Default: /etc/muster/ca.key. Without a key, the command creates a new authority.
+    #[arg(long, value_name = "FILE", conflicts_with = "new_authority")]
+    ca_key: Option<PathBuf>,
     #[command(flatten)]
-    identity: IdentityArgs,
-    #[command(flatten)]
-    seed: SeedArgs,
+    options: RestoreOptions,
     #[command(flatten)]
     login: LoginArgs,
     #[command(flatten)]
@@ -42,15 +45,16 @@ pub(crate) struct RestoreArgs {
 }
 
 pub(super) async fn run(args: &RestoreArgs) -> Result<(), Failure> {
-    let saved = snapshot::read_with(safe_input::open, &args.file, &args.identity)?;
-    restore(args, saved).await.map_err(|error| Failure::new(Exit::Other, error))
+    let backup = Backup::read(&args.file, &args.options)?;
+    restore(args, backup).await.map_err(|error| Failure::new(Exit::Other, error))
 }
 
-async fn restore(args: &RestoreArgs, mut saved: SavedState) -> anyhow::Result<()> {
+async fn restore(args: &RestoreArgs, mut backup: Backup) -> anyhow::Result<()> {
+    let (saved, seed) = (&mut backup.saved, &args.options.seed);
     let InitArgs { hosts, draft, .. } = &args.init;
     let machine = Machine::lock(&draft.machine).await?;
     let (mut journal, hash) = (Journal::read(&machine)?, hex::encode(saved.view.state_hash()));
-    let source = Some(format!("{hash} {}", args.seed.fingerprint()));
+    let source = Some(format!("{hash} {}", seed.fingerprint()));
     let is_same_backup = journal.backup == source;
     let start = journal.state.admit(journal.origin(), Request::Restore { is_same_backup }).map_err(Error::msg)?;
     ensure!(
@@ -59,27 +63,27 @@ async fn restore(args: &RestoreArgs, mut saved: SavedState) -> anyhow::Result<()
     );
     args.init.check_floating_address(&machine, start)?;
     let is_restored = start == Start::Continue && journal.state.stage == Stage::Configured;
-    let needs_password = *hosts > 1 && !args.seed.new_passwords && !is_restored;
+    let needs_password = *hosts > 1 && !seed.new_passwords && !is_restored;
     let verify = || args.login.verify(&saved.view.control, machine.config().ok().as_ref());
     let administrator = needs_password.then(verify).transpose().context(
         "the join tokens need an administrator's password from the time of the backup (if it is lost, add --new-passwords)",
     )?;
-    let mut summary = format!("Backup of {}\n\n", snapshot::description(&saved, &hash));
+    let mut summary = format!("Backup of {}\n\n", snapshot::description(saved, &hash));
     if is_same_backup {
         summary += "note: this host was already restored from this backup; if you only need a token, run `muster host token`\n";
     }
     // No earlier cluster has had this id, so a node's own snapshot, which names no cluster, is safe too.
-    let cluster = format!("muster-{:08x}", rand::random::<u32>());
+    let cluster = new_cluster_id();
     saved.cluster.get_or_insert_default();
     match start {
         Start::NewNode => {
             journal.backup = source;
-            let plan = plan_new_node(args, &machine, &mut journal, &saved, &cluster).await;
+            let plan = plan_new_node(args, &machine, &mut journal, saved, &cluster).await;
             draft.decide(&machine, &mut journal, plan.map(|plan| summary + &plan))?;
         }
         Start::Replacement => {
             let (new, plan) =
-                plan_replacement(args, &machine, &journal, &saved, cluster).context("nothing was changed")?;
+                plan_replacement(args, &machine, &journal, saved, &cluster).context("nothing was changed")?;
             journal = Journal { backup: source, ..new };
             draft.decide_replacement(&machine, &journal, &(summary + &plan))?;
         }
@@ -88,9 +92,26 @@ async fn restore(args: &RestoreArgs, mut saved: SavedState) -> anyhow::Result<()
     if !draft.proceeds(&machine, &journal, start)? {
         return Ok(());
     }
-    let backup = Some(Backup { saved, args: &args.seed, administrator });
+    let mut todo = backup.todo(journal.home.is_some());
+    if !journal.keeps_authority {
+        todo.insert(0, format!("Give the new {} to all clients.", machine.file(AUTHORITY).display()));
+    }
+    if *hosts > 1 {
+        todo.insert(
+            0,
+            "Run the commands above now. Until a host rejoins, the changes that it accepts are lost.".to_owned(),
+        );
+    }
+    let backup = Some(first_node::Backup { saved: backup.saved, args: seed, administrator });
     Runner::new(&machine, &mut journal, Options { hosts: *hosts, backup, ..Options::default() }).set_up().await?;
-    init::report(&args.init, &machine, &journal, true, args.seed.new_passwords)
+    init::report(&args.init, &machine, &journal, true, seed.new_passwords, &todo)
+}
+
+/// Returns the authority of the previous cluster with a new certificate, or `None` if the restore has to create another one.
+fn kept_authority(args: &RestoreArgs, machine: &Machine, cluster: &ClusterId) -> anyhow::Result<Option<Authority>> {
+    let key = args.ca_key.clone().or_else(|| Some(machine.file(AUTHORITY_KEY)).filter(|key| key.exists()));
+    let previous = args.options.previous_authority(key.as_deref(), Some(&machine.file(AUTHORITY)), cluster)?;
+    Ok(previous.map(Authority::with_new_certificate).transpose()?)
 }
 
 async fn plan_new_node(
@@ -98,21 +119,24 @@ async fn plan_new_node(
     machine: &Machine,
     journal: &mut Journal,
     saved: &SavedState,
-    cluster: &str,
+    cluster: &ClusterId,
 ) -> anyhow::Result<String> {
     let mut draft = Draft::new(&args.init.draft, machine, ELSEWHERE, &args.init.floating_address).await?;
-    draft.backup_recipient = args.identity.public_key()?;
+    draft.backup_recipient = args.options.identity.public_key()?;
+    let authority = kept_authority(args, machine, cluster)?;
+    journal.keeps_authority = authority.is_some();
     let details = init::draft_first_node(
         &args.init,
         machine,
         journal,
         &mut draft,
-        cluster,
+        cluster.as_str(),
+        authority,
         crate::config::enrollment_record::of_backup(&saved.view.control),
     )?;
     let config = machine.config()?;
     muster_raft::check_restore(saved, &config.node.replica_dir(), &config.cluster.id)?;
-    draft.notes.extend(notes(args, saved, journal.home().as_ref()));
+    draft.notes.extend(notes(args, saved, journal.home().as_ref(), journal.keeps_authority));
     draft.notes.push("a backup has no muster.toml or ossec.conf, so this host starts with its own settings".to_owned());
     let steps = match journal.home {
         Some(_) => vec![STOP_STEP, RESTORE_STEP, START_STEP],
@@ -126,7 +150,7 @@ fn plan_replacement(
     machine: &Machine,
     previous: &Journal,
     saved: &SavedState,
-    cluster_id: String,
+    cluster: &ClusterId,
 ) -> anyhow::Result<(Journal, String)> {
     let config = machine.config()?;
     let is_moved = args.file.canonicalize().is_ok_and(|file| file.starts_with(&config.node.data_dir));
@@ -134,22 +158,35 @@ fn plan_replacement(
         !is_moved,
         "the backup is in the data directory, which the restore moves away; copy the file elsewhere first"
     );
-    let mut notes = notes(args, saved, config.manager.as_ref());
+    let authority = kept_authority(args, machine, cluster)?;
+    let keeps_authority = authority.is_some();
+    let mut notes = notes(args, saved, config.manager.as_ref(), keeps_authority);
+    if !keeps_authority && config.https_agents.certificate.as_ref() == Some(&config.peers.certificate) {
+        let link = "docs/operations/certificates.md#replace-the-authority";
+        notes.push(format!("Wazuh 5.x agents will refuse the new certificates; see {link}"));
+    }
     let other = saved.cluster.as_ref().filter(|id| !id.is_empty() && *id != config.cluster.id.as_str());
     notes.extend(
         other.map(|id| format!("the backup is from the cluster {id}, but this host is in {}", config.cluster.id)),
     );
     let address = with_port(&config.node.address, config.peers.listen.port());
     let members = toml::Value::try_from(json!([{ "id": FIRST_NODE, "address": address }]))?;
-    let files = init::certificates(cluster_id.parse()?, &config)?;
+    let files = init::certificates(authority, cluster.clone(), &config)?;
+    let cluster_id = cluster.to_string();
     let (journal, stop) =
         replacement::plan(machine, previous, Identity { node_id: FIRST_NODE, cluster_id, members, files })?;
     let steps = [stop, RESTORE_STEP.to_owned(), restart_step(&journal)];
-    Ok((journal, plan_text(&notes, config.node.name.as_str(), &steps)))
+    Ok((Journal { keeps_authority, ..journal }, plan_text(&notes, config.node.name.as_str(), &steps)))
 }
 
-fn notes(args: &RestoreArgs, saved: &SavedState, manager: Option<&Home>) -> Vec<String> {
-    let mut notes = args.seed.prepare(&mut saved.clone(), manager);
+fn notes(args: &RestoreArgs, saved: &SavedState, manager: Option<&Home>, keeps_authority: bool) -> Vec<String> {
+    let mut notes = args.options.seed.prepare(&mut saved.clone(), manager);
+    if !keeps_authority && !args.options.new_authority {
+        let remedy = "to keep it, copy ca.key from the first host, and add --ca-key";
+        notes.push(format!(
+            "this host lacks the key of the certificate authority, so all clients will need a new ca.pem; {remedy}"
+        ));
+    }
     let ruleset = saved.view.control.ruleset().files().paths_by_folder();
     notes.extend(manager.and_then(|home| manager_files::extra_ruleset_files(home, &ruleset)));
     notes.push(

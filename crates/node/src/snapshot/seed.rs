@@ -2,6 +2,7 @@
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))] // runs as root
 
+use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 
@@ -17,8 +18,11 @@ use crate::config::Config;
 use crate::failure::{Exit, Failure};
 use crate::new_passwords::NewPasswords;
 
-/// Options of the commands that restore a backup.
-#[derive(Debug, Args)]
+/// Default of `--id-gap`.
+const ID_GAP: u32 = 100_000;
+
+/// Options that change the restored state.
+#[derive(Clone, Debug, Args)]
 pub(crate) struct SeedArgs {
     /// Reset the passwords of wazuh and wazuh-wui, if you have lost them. The new passwords come from
     /// users.wazuh_password and users.wazuh_wui_password. If these are not set, passwords are generated and saved to
@@ -30,7 +34,7 @@ pub(crate) struct SeedArgs {
     #[arg(long)]
     reset_clock: bool,
     /// Number of agent ids to skip, because the previous cluster may have assigned them after the backup.
-    #[arg(long, value_name = "NUMBER", default_value_t = 100_000)]
+    #[arg(long, value_name = "NUMBER", default_value_t = ID_GAP)]
     id_gap: u32,
     /// Bring back the agents that were removed after the backup, for example by mistake. By default, they stay removed
     /// if the manager on this host knows of their removal.
@@ -39,6 +43,10 @@ pub(crate) struct SeedArgs {
 }
 
 impl SeedArgs {
+    /// The default options, with `--new-passwords`.
+    pub(crate) const NEW_PASSWORDS: Self =
+        Self { new_passwords: true, reset_clock: false, id_gap: ID_GAP, restore_removed_agents: false };
+
     /// Returns a text that differs if the options would give another state.
     pub(crate) fn fingerprint(&self) -> String {
         let removed = if self.restore_removed_agents { " with removed agents" } else { "" };
@@ -55,13 +63,19 @@ impl SeedArgs {
         notes
     }
 
-    /// Writes the data directory of the first node, as the user who will run it.
+    /// Writes the state of the first node to `directory`, as the user who will run it.
     ///
     /// # Errors
     /// Fails if the directory has data, or the cluster id has not changed.
-    pub(crate) async fn write(&self, saved: &mut SavedState, config: &Config, user: &Account) -> Result<(), Failure> {
-        let (directory, cluster) = (config.node.replica_dir(), &config.cluster.id);
-        muster_raft::check_restore(saved, &directory, cluster)?;
+    pub(crate) async fn write(
+        &self,
+        saved: &mut SavedState,
+        config: &Config,
+        directory: &Path,
+        user: &Account,
+    ) -> Result<(), Failure> {
+        let cluster = &config.cluster.id;
+        muster_raft::check_restore(saved, directory, cluster)?;
         let passwords = if self.new_passwords { Some(NewPasswords::create(&config.users).await?) } else { None };
         let signing_key = muster_http::generate_signing_key().map_err(|error| Failure::new(Exit::Other, error))?;
         let write = || {
@@ -69,7 +83,7 @@ impl SeedArgs {
                 saved.view.control = Arc::new(saved.view.control.as_ref().clone().with_passwords(&passwords.users()?));
                 passwords.save_draft(&config.node.data_dir)?;
             }
-            Ok(muster_raft::restore(saved, &directory, cluster, signing_key)?)
+            Ok(muster_raft::restore(saved, directory, cluster, signing_key)?)
         };
         user.run(write).map_err(|error| Failure::new(Exit::Other, error))?
     }

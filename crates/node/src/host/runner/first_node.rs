@@ -50,7 +50,9 @@ impl Runner<'_> {
         }
         let config = self.machine.config()?;
         let owner = Account::of_owner(&config.node.data_dir)?;
-        args.write(&mut saved, &config, &owner).await.map_err(|failure| anyhow!("{failure}"))?;
+        args.write(&mut saved, &config, &config.node.replica_dir(), &owner)
+            .await
+            .map_err(|failure| anyhow!("{failure}"))?;
         drop(saved);
         let config = self.start_cluster().await?;
         if self.options.hosts == 1 {
