@@ -10,6 +10,7 @@ mod chain;
 mod json;
 mod object;
 mod order;
+mod parameters;
 mod record;
 mod repeats;
 mod report;
@@ -26,6 +27,7 @@ pub use chain::{AuditChain, AuditHead};
 pub use json::AuditHash;
 pub use object::{AuditObject, NotAnAuditObject};
 pub use order::{AuditEnd, AuditFailure, AuditOrder, AuditVersion};
+pub use parameters::{AuditParameters, AuditValue};
 use record::ShareKey;
 pub use record::{
     AuditDetails, AuditFacts, AuditKind, AuditRecord, AuditResult, AuditSelector, AuditSubject, SelectorKind,

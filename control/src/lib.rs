@@ -52,8 +52,9 @@ pub use agent::{
 };
 pub use audit::{
     AttemptWindow, AuditChain, AuditChange, AuditDetails, AuditEnd, AuditFacts, AuditFailure, AuditHash, AuditHead,
-    AuditKind, AuditObject, AuditOrder, AuditPart, AuditRecord, AuditReport, AuditResult, AuditRetention,
-    AuditSelector, AuditSubject, AuditTail, AuditVersion, NotAnAuditObject, RequestOrigin, SelectorKind, SubjectKind,
+    AuditKind, AuditObject, AuditOrder, AuditParameters, AuditPart, AuditRecord, AuditReport, AuditResult,
+    AuditRetention, AuditSelector, AuditSubject, AuditTail, AuditValue, AuditVersion, NotAnAuditObject, RequestOrigin,
+    SelectorKind, SubjectKind,
 };
 pub use base::{
     Action, AgentId, AgentName, AgentSet, AgentVersion, AlertText, ApiKeyRefusal, ArgumentText, Backlog, BeforeAfter,

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use muster_control::{AuditChange, AuditReport, Change, ChangeId};
+use muster_control::{AuditChange, AuditReport, Change, ChangeId, FeatureLevel};
 use muster_raft::{ProposeError, Replica};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
@@ -67,6 +67,7 @@ impl AuditReporter {
     /// # Cancel safety
     /// After the first poll, dropping the future loses no record.
     pub(crate) async fn record(&self, report: AuditReport) {
+        let report = self.for_level(report);
         let waits = !report.facts.result.is_without_effect();
         let number = self.pending().add(report, Instant::now(), self.replica.now());
         if let Some(number) = number.filter(|_| waits) {
@@ -83,7 +84,8 @@ impl AuditReporter {
     /// If the record may be missing.
     pub(crate) async fn commit(&self, mut report: AuditReport) -> Result<(), ProposeError> {
         report.facts.since = Some(self.replica.now());
-        let (id, change) = (ChangeId::new(rand::random()), Change::Audit(AuditChange::Report(vec![report])));
+        let (id, change) =
+            (ChangeId::new(rand::random()), Change::Audit(AuditChange::Report(vec![self.for_level(report)])));
         self.replica.propose_as(id, change, Instant::now() + PROPOSE_TIMEOUT).await.map(drop)
     }
 
@@ -127,6 +129,12 @@ impl AuditReporter {
             let committed = self.pending().confirm(id);
             self.progress.send_replace(Progress { committed, has_failed: false });
         }
+    }
+
+    /// Removes the parameters while nodes of 0.7.0 may be members. The log would refuse the report otherwise.
+    fn for_level(&self, mut report: AuditReport) -> AuditReport {
+        report.facts.parameters.take_if(|_| self.replica.view().control.feature_level() < FeatureLevel::V0_8);
+        report
     }
 
     fn pending(&self) -> MutexGuard<'_, Pending> {

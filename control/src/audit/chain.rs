@@ -8,8 +8,8 @@ use imbl::{OrdMap, Vector};
 use minicbor::{Decode, Encode};
 
 use crate::audit::{
-    AuditDetails, AuditFacts, AuditHash, AuditKind, AuditRecord, AuditReport, AuditRetention, AuditSubject, ShareKey,
-    SubjectKind,
+    AuditDetails, AuditFacts, AuditHash, AuditKind, AuditParameters, AuditRecord, AuditReport, AuditRetention,
+    AuditSubject, ShareKey, SubjectKind,
 };
 use crate::base::{ClockJumps, FeatureLevel, LogIndex, Shared, ShortText, Timestamp, UserName};
 
@@ -117,19 +117,19 @@ impl AuditChain {
         let needed = bytes_of(&report.user, &report.target, &report.facts);
         let lends = level >= FeatureLevel::V0_8;
         if lends {
-            self.reclaim(needed, index, now);
+            self.reclaim(needed, index, now, level);
         }
         let (key, limit, freed) = self.share_for(&report, lends && report.kind == AuditKind::Response);
         if self.share_bytes(&key) + needed > limit
             && let Some(notice) = self.shrink(&key, limit.saturating_sub(needed + freed))
         {
-            self.link(notice, key.clone(), index, now);
+            self.link(notice, key.clone(), index, now, level);
         }
-        self.link(report, key, index, now);
+        self.link(report, key, index, now, level);
     }
 
     /// Removes the oldest active responses beyond their share, if a record of this size would fill the audit log.
-    fn reclaim(&mut self, needed: u64, index: LogIndex, now: Timestamp) {
+    fn reclaim(&mut self, needed: u64, index: LogIndex, now: Timestamp, level: FeatureLevel) {
         let size = self.head.retention.bytes();
         if self.bytes + needed < size - size / 8 {
             return;
@@ -141,7 +141,7 @@ impl AuditChain {
         if let Some((key, used)) = borrower.map(|(key, share)| (key.clone(), share.bytes))
             && let Some(notice) = self.shrink(&key, used.saturating_sub(needed + MIN_FREED.max(limit / 16)))
         {
-            self.link(notice, key, index, now);
+            self.link(notice, key, index, now, level);
         }
     }
 
@@ -213,8 +213,11 @@ impl AuditChain {
     }
 
     /// Makes a report the newest record.
-    fn link(&mut self, report: AuditReport, share: ShareKey, index: LogIndex, now: Timestamp) {
-        let AuditReport { user, is_run_as, change, target, refusal, facts, kind: _ } = report;
+    fn link(&mut self, report: AuditReport, share: ShareKey, index: LogIndex, now: Timestamp, level: FeatureLevel) {
+        let AuditReport { user, is_run_as, change, target, refusal, mut facts, kind: _ } = report;
+        if level >= FeatureLevel::V0_8 {
+            facts.parameters.get_or_insert_default();
+        }
         let (sequence, previous) = (self.head.sequence + 1, self.head.hash);
         let details = Some(Box::new(AuditDetails { sequence, previous, hash: AuditHash::default(), share, facts }));
         let mut record = AuditRecord { index, at: now, user, is_run_as, change, target, refusal, details };
@@ -268,7 +271,8 @@ fn bytes_of(user: &UserName, target: &ShortText, facts: &AuditFacts) -> u64 {
     let texts: usize = own.into_iter().chain(of_objects).chain(of_order).flatten().map(|it| it.as_str().len()).sum();
     let order = if facts.order.is_some() { ORDER_BYTES } else { 0 };
     let lists = OBJECT_BYTES * facts.objects.len() as u64 + RANGE_BYTES * facts.more_agents.len() as u64;
-    RECORD_BYTES + lists + order + (texts + user.as_str().len()) as u64
+    let parameters = facts.parameters.as_ref().map_or(0, AuditParameters::bytes);
+    RECORD_BYTES + lists + order + parameters + (texts + user.as_str().len()) as u64
 }
 
 #[cfg(test)]

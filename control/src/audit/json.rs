@@ -10,11 +10,17 @@ use std::fmt::{Display, Write as _};
 use minicbor::{Decode, Encode};
 use sha2::{Digest as _, Sha256};
 
-use crate::audit::{AuditDetails, AuditEnd, AuditFailure, AuditOrder, AuditRecord, AuditSelector, AuditSubject};
+use crate::audit::{
+    AuditDetails, AuditEnd, AuditFailure, AuditOrder, AuditParameters, AuditRecord, AuditSelector, AuditSubject,
+    AuditValue,
+};
 use crate::base::{AgentId, ShortText, Timestamp, UserName};
 
 /// The last time with four digits for the year. Later ones come from wrong clocks.
 const LAST_TIME: Timestamp = Timestamp::from_secs(253_402_300_799);
+
+/// Largest number that JavaScript and `jq` read exactly. They could not check the hash of a record with a larger one.
+const LARGEST_EXACT: u64 = (1 << 53) - 1;
 
 /// Size that is enough for the JSON of most records.
 const USUAL_BYTES: usize = 640;
@@ -76,6 +82,9 @@ impl AuditRecord {
         json.raw(r#","objects":"#).list(&facts.objects, Json::object);
         if let Some(order) = &facts.order {
             json.raw(r#","order":"#).order(order);
+        }
+        if let Some(parameters) = &facts.parameters {
+            json.raw(r#","parameters":"#).parameters(parameters);
         }
         json.raw(r#","previous":"#).hash(previous);
         json.raw(r#","refused":"#).optional(facts.reason.as_ref().filter(|_| facts.result.is_without_effect()));
@@ -189,6 +198,21 @@ impl Json {
         self.raw(r#","query":"#).optional(selector.query.as_ref()).raw("}")
     }
 
+    fn parameters(&mut self, parameters: &AuditParameters) {
+        self.raw("{");
+        for (number, (name, value)) in parameters.sorted().into_iter().enumerate() {
+            self.raw(if number == 0 { "" } else { "," }).text(name).raw(":");
+            match value {
+                AuditValue::Flag(flag) => self.flag(*flag),
+                AuditValue::Number(number) => self.number(LARGEST_EXACT.min(*number)),
+                AuditValue::Duration(duration) => self.number(LARGEST_EXACT.min(duration.get())),
+                AuditValue::Text(text) => self.text(text.as_str()),
+                AuditValue::List(items) => self.list(items, |json, item| _ = json.text(item.as_str())),
+            };
+        }
+        self.raw("}");
+    }
+
     fn order(&mut self, order: &AuditOrder) {
         self.raw(r#"{"agents":"#).number(order.agents.into());
         self.raw(r#","detail":"#).optional(order.detail.as_ref());
@@ -258,6 +282,18 @@ mod tests {
         }
         let hash = AuditHash::of("{}");
         assert_eq!(Json::default().hash(&hash).0, format!("\"{hash}\""));
+    }
+
+    #[test]
+    fn parameters_are_sorted_and_exact_in_javascript() {
+        let mut parameters = AuditParameters::default();
+        parameters.set("only", AuditValue::Flag(true));
+        parameters.set("entry", AuditValue::Number(u64::MAX));
+        parameters.set("absent", None::<AuditValue>);
+        parameters.set("left", AuditValue::list(["a", "b"]));
+        let mut json = Json::default();
+        json.parameters(&parameters);
+        assert_eq!(json.0, r#"{"entry":9007199254740991,"left":["a","b"],"only":true}"#);
     }
 
     #[test]

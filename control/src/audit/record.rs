@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::audit::{AuditHash, AuditOrder, AuditVersion};
+use crate::audit::{AuditHash, AuditOrder, AuditParameters, AuditVersion};
 use crate::base::{AgentId, LogIndex, Refusal, ShortText, Timestamp, UserName, levels};
 use crate::security::ApiKeyLabel;
 
@@ -133,11 +133,16 @@ pub struct AuditFacts {
     /// Earlier request that has ended, or that this one controls.
     #[n(12)]
     pub order: Option<Box<AuditOrder>>,
+    /// Values of the request that are not objects. Exactly the records from
+    /// [`FeatureLevel::V0_8`](crate::FeatureLevel::V0_8) on have this field.
+    #[n(13)]
+    pub parameters: Option<AuditParameters>,
 }
 levels! { struct AuditFacts {
     LIMITS_AND_AUDIT: action, result, reason, address, objects, more_objects, more_agents, selector, count, since;
     V0_3: api_key;
-    V0_4: version, order
+    V0_4: version, order;
+    V0_8: parameters
 } }
 
 /// An object that a record names.

@@ -2,7 +2,7 @@
 
 use minicbor::{Decode, Encode};
 
-use crate::audit::{AuditFacts, AuditKind, AuditRecord, AuditResult, AuditRetention, AuditSubject};
+use crate::audit::{AuditFacts, AuditKind, AuditRecord, AuditResult, AuditRetention, AuditSubject, AuditValue};
 use crate::base::{LogIndex, Refusal, ShortText, Timestamp, UserName, levels};
 
 /// Reason in a record of a request that was not refused and changed nothing.
@@ -80,6 +80,7 @@ impl AuditReport {
             api_key: None,
             version: None,
             order: None,
+            parameters: None,
         };
         Self { user, is_run_as: false, change: action, target, refusal: None, kind, facts }
     }
@@ -88,6 +89,13 @@ impl AuditReport {
     #[must_use]
     pub fn with_object(mut self, object: AuditSubject) -> Self {
         self.facts.objects.push(object);
+        self
+    }
+
+    /// Adds a parameter, unless the value is `None`. The report then needs [`FeatureLevel::V0_8`](crate::FeatureLevel::V0_8).
+    #[must_use]
+    pub fn with_parameter(mut self, name: &str, value: impl Into<Option<AuditValue>>) -> Self {
+        self.facts.parameters.get_or_insert_default().set(name, value);
         self
     }
 
@@ -132,10 +140,12 @@ impl AuditReport {
         if own.reason != theirs.reason {
             (own.reason, self.refusal) = (Some(ShortText::truncated(SEVERAL_REASONS)), None);
         }
-        if (&self.target, &own.objects, &own.selector) != (&other.target, &theirs.objects, &theirs.selector) {
+        if (&self.target, &own.objects, &own.selector, &own.parameters)
+            != (&other.target, &theirs.objects, &theirs.selector, &theirs.parameters)
+        {
             self.target = ShortText::truncated("");
             (own.objects, own.more_objects, own.more_agents, own.selector) = (Vec::new(), 0, Vec::new(), None);
-            (own.version, own.order) = (None, None);
+            (own.version, own.order, own.parameters) = (None, None, None);
         }
     }
 

@@ -8,7 +8,7 @@ mod rename;
 mod token;
 
 use crate::agent::{Agent, Identity, Status};
-use crate::audit::{AuditKind, AuditReport, AuditSubject, SubjectKind};
+use crate::audit::{AuditKind, AuditReport, AuditSubject, AuditValue, SubjectKind};
 use crate::base::{AgentId, FeatureLevel, GroupName, Refusal, RegisteredAddress, Timestamp, UserName};
 use crate::control::{ApplyContext, Control};
 use crate::enrollment::apply::reenrollment::is_reserved;
@@ -83,6 +83,8 @@ impl Control {
             // Never alter these words: they are part of the state.
             let (machine, target) = (UserName::of_enrollment(&enroll.name), format!("{id} by {successor} from {peer}"));
             let mut report = AuditReport::new(AuditKind::Change, machine, "replace_agent", &target)
+                .with_parameter("replaced", AuditValue::list([id]))
+                .with_parameter("successor", AuditValue::text(successor))
                 .with_object(AuditSubject::with_id(SubjectKind::Agent, id, Some(agent.name.as_str())))
                 .with_object(AuditSubject::with_id(SubjectKind::Agent, successor, Some(enroll.name.as_str())));
             report.facts.address = Some(peer.clone());

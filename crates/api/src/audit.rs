@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use serde_json::{Map, Value};
 
 use crate::commands::{CommandKind, StopCause};
 use crate::query::{AUDIT_OBJECT, IP_ADDRESS, NAME, POINT_IN_TIME, PageQuery};
@@ -238,6 +239,9 @@ pub struct AuditDetails {
     /// Earlier request that has ended, or that this one controls. Missing in other records.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub order: Option<AuditOrder>,
+    /// Values of the request that are not objects, by name. Missing in records of versions before 0.8.0.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub parameters: Option<Map<String, Value>>,
     /// Number of attempts that the record represents.
     pub count: u64,
     /// Time of the first of several attempts.

@@ -13,7 +13,7 @@ use axum::extract::State;
 use muster_api::Raw;
 use muster_api::import::{self as api, AgentImportResult, ImportBatch};
 use muster_control::{
-    Action, AgentId, Change, Control, ImportAgents, ImportPart, ImportVerdict, RefusedAgent, Resource,
+    Action, AgentId, AuditValue, Change, Control, ImportAgents, ImportPart, ImportVerdict, RefusedAgent, Resource,
 };
 
 use crate::app::App;
@@ -117,7 +117,8 @@ pub(in crate::routes) async fn client_keys(
 ) -> Result<ApiResponse<Raw>, Problem> {
     let allowed = caller.authorize(Action::AgentExport, Resource::Nothing).and_then(|()| caller.require_linearizable());
     let agents = caller.view.control.agents().len();
-    app.audited(caller.report("export_keys", &format!("all {agents} agents")), allowed).await?;
+    let report = caller.report("export_keys", &format!("all {agents} agents"));
+    app.audited(report.with_parameter("agent_count", AuditValue::Number(agents as u64)), allowed).await?;
     let write = |view: &muster_raft::View| {
         Ok(ApiResponse::text(Some(view.index), "text/plain; charset=utf-8", key_file(&view.control)).described_as())
     };

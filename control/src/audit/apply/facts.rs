@@ -1,8 +1,9 @@
-//! The typed fields of the record of a change: action, selector and result. Never alter their words: they are part of
-//! the state.
+//! The typed fields of the record of a change: action, selector, objects, parameters and result. Never alter their words:
+//! they are part of the state.
 
 mod changes;
 mod objects;
+mod parameters;
 mod security;
 
 use crate::agent::RefusedAgent;
@@ -80,8 +81,13 @@ impl AuditReport {
         let states = [before, after];
         let names = Names::new(&states);
         let transition = Transition { change, outcome, before, after, names };
-        let own = transition.change_facts();
+        let mut own = transition.change_facts();
         let mut report = Self::untyped(user, change, names, None);
+        if after.feature_level() >= FeatureLevel::V0_8 {
+            let left = transition.left_groups();
+            own.context.add(left.iter().copied(), objects::group);
+            report.facts.parameters = Some(transition.parameters(&left));
+        }
         if user.is_analysis_daemon() {
             report.kind = AuditKind::Response;
         } else if own.logs_out == Some(user) {

@@ -229,6 +229,29 @@ fn a_restart_names_its_group_and_all_its_agents() {
 }
 
 #[test]
+fn exclusive_assignment_names_the_groups_that_were_left() {
+    for (level, names_them) in [(FeatureLevel::V0_7, false), (FeatureLevel::NEWEST, true)] {
+        let mut script = Script::at_level(level).with_first_user();
+        let agents = [script.enroll(), script.enroll()];
+        let assign = |agents: &[AgentId], group: &str, replace| {
+            let (agents, group) = (AgentSet::Only(agents.to_vec()), group.parse().unwrap());
+            Change::AssignGroup(AssignGroup { agents, group, replace })
+        };
+        for (group, members) in [("db", &agents[..1]), ("shop", &agents[1..]), ("web", &agents[..])] {
+            script.apply(create(group));
+            script.apply(assign(members, group, false));
+        }
+        script.apply_by("wazuh", assign(&agents, "web", true));
+        let json = newest(&script).to_json();
+        let parameters = r#""parameters":{"left_groups":["db","shop"],"only":true,"to_group":"web"}"#;
+        assert_eq!([json.contains(parameters), json.contains("parameters")], [names_them; 2], "{json}");
+        assert_eq!(found(&script, "group shop").len(), usize::from(names_them));
+        let stored = newest(&script);
+        assert_eq!(minicbor::decode::<AuditRecord>(&minicbor::to_vec(&stored).unwrap()).unwrap(), stored);
+    }
+}
+
+#[test]
 fn a_removed_agent_is_found_by_its_name() {
     let mut script = Script::initialized();
     let agents = AgentSet::Only(vec![script.enroll(), AgentId::new(9)]);
@@ -276,7 +299,7 @@ fn hashed_json_matches_the_documentation() {
     let format = [
         r#"{"action":"create_group","address":"192.0.2.7","at":"2023-11-14T22:13:20.000Z","change":"create_group","#,
         r#""count":1,"index":2,"more_agents":[],"more_objects":0,"#,
-        r#""objects":[{"id":null,"kind":"group","name":"web","skipped":false}],"#,
+        r#""objects":[{"id":null,"kind":"group","name":"web","skipped":false}],"parameters":{},"#,
         &format!(r#""previous":"{}","refused":null,"result":"done","run_as":false,"#, "0".repeat(64)),
         r#""selector":null,"sequence":1,"since":null,"target":"web","user":"wazuh""#,
     ]

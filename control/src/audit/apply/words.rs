@@ -57,7 +57,9 @@ pub(in crate::audit) fn described(change: &Change, names: Names<'_>) -> (&'stati
             format!("{word} {}", control.command)
         }
         Change::RevokeTokens(user) => user.to_string(),
-        Change::ApiKey(ApiKeyChange::Create(new)) => api_key_text(new),
+        Change::ApiKey(ApiKeyChange::Create(new)) => {
+            format!("{} for {}: {}", new.label.name, new.lifetime.to_short_text(), grants_text(new))
+        }
         Change::ApiKey(ApiKeyChange::Revoke(id) | ApiKeyChange::Used(id)) => id.to_string(),
         Change::EndLogin(end) => end.user.to_string(),
         Change::DrainNode(DrainNode { node, drains: true }) => format!("node {node}"),
@@ -97,16 +99,19 @@ pub(in crate::audit) fn described(change: &Change, names: Names<'_>) -> (&'stati
 /// Adds a note to the target of a change that ignores maintenance windows. A long target is cut, so that the note stays.
 pub(super) fn with_override_note(change: &Change, mut target: String) -> String {
     const NOTE: &str = " (overrides maintenance windows)";
-    let overrides = match change {
-        Change::RollOut(roll_out) => roll_out.plan.windows == Some(WindowMode::Override),
-        Change::ChangeGroupFiles(change) => change.staging.is_some_and(|staging| staging.ignores_windows),
-        _ => false,
-    };
-    if overrides {
+    if overrides_windows(change) {
         target.truncate(target.floor_char_boundary(ShortText::LIMIT - NOTE.len()));
         target.push_str(NOTE);
     }
     target
+}
+
+pub(super) fn overrides_windows(change: &Change) -> bool {
+    match change {
+        Change::RollOut(roll_out) => roll_out.plan.windows == Some(WindowMode::Override),
+        Change::ChangeGroupFiles(change) => change.staging.is_some_and(|staging| staging.ignores_windows),
+        _ => false,
+    }
 }
 
 fn security(change: &SecurityChange, names: Names<'_>) -> (&'static str, String) {
@@ -178,13 +183,12 @@ pub(super) fn command_text(issue: &IssueCommand, selector: &Selector) -> String 
     format!("{}{what}: {targets}", issue.kind.as_str())
 }
 
-fn api_key_text(new: &NewApiKey) -> String {
+pub(super) fn grants_text(new: &NewApiKey) -> String {
     let grant = |grant: &KeyGrant| match &grant.resources[..] {
         [] => listed(&grant.actions),
         resources => format!("{} on {}", listed(&grant.actions), listed(resources)),
     };
-    let grants: Vec<_> = new.grants.0.iter().map(grant).collect();
-    format!("{} for {}: {}", new.label.name, new.lifetime.to_short_text(), grants.join("; "))
+    new.grants.0.iter().map(grant).collect::<Vec<_>>().join("; ")
 }
 
 fn agents(set: &AgentSet) -> String {

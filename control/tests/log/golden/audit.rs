@@ -2,13 +2,13 @@
 
 use muster_control::{
     AgentId, AuditChange, AuditEnd, AuditFailure, AuditKind, AuditOrder, AuditReport, AuditResult, AuditRetention,
-    AuditSelector, AuditSubject, AuditVersion, Author, Change, CommandKind, FeatureLevel, LogIndex, RequestOrigin,
-    SelectorKind, ShortText, SubjectKind, Timestamp, UserName, VersionNumber,
+    AuditSelector, AuditSubject, AuditValue, AuditVersion, Author, Change, CommandKind, FeatureLevel, LogIndex, Millis,
+    RequestOrigin, SelectorKind, ShortText, SubjectKind, Timestamp, UserName, VersionNumber,
 };
 
 pub(super) const GOLDEN: &str = include_str!("audit.txt");
 
-/// Returns a report, a setting, a change with the origin of its request, and a report about an order.
+/// Returns a report, a setting, a change with the origin of its request, and reports with an order and with parameters.
 pub(super) fn changes() -> Vec<Change> {
     let user: UserName = "ops".parse().expect("a user name");
     let [address, query] = ["192.0.2.7", "group=db"].map(|text| Some(ShortText::truncated(text)));
@@ -27,8 +27,20 @@ pub(super) fn changes() -> Vec<Change> {
         Change::CreateGroup("db".parse().expect("a name")).with_origin(author, Some(RequestOrigin { address, query })),
     ];
     assert!(changes.iter().all(|change| change.needs() == FeatureLevel::LIMITS_AND_AUDIT));
-    changes.push(about_an_order());
+    changes.extend([about_an_order(), with_parameters()]);
     changes
+}
+
+fn with_parameters() -> Change {
+    let report = AuditReport::new(AuditKind::Change, "ops".parse().expect("a user name"), "scan", "")
+        .with_parameter("a", AuditValue::Flag(true))
+        .with_parameter("b", AuditValue::Number(2))
+        .with_parameter("c", AuditValue::Duration(Millis::new(3)))
+        .with_parameter("d", AuditValue::text("e"))
+        .with_parameter("f", AuditValue::List(vec![ShortText::truncated("g")]));
+    let change = Change::Audit(AuditChange::Report(vec![report]));
+    assert_eq!(change.needs(), FeatureLevel::V0_8);
+    change
 }
 
 fn about_an_order() -> Change {

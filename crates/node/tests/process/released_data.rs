@@ -262,8 +262,9 @@ fn output_of(args: &[&str]) -> String {
 /// Compares the responses of the node with those of the release, except for the `ignored` keys.
 fn check_responses(single: &Single, recorded: &Map<String, Value>, ignored: &[&str]) {
     let api = at_newest_level(single);
+    let ignored = [ignored, &["sentence"]].concat(); // the sentences of audit records are not stored, and can change
     for (path, response) in recorded {
-        assert_contains(&api.request(Method::GET, path), response, ignored, path);
+        assert_contains(&api.request(Method::GET, path), response, &ignored, path);
     }
 }
 

@@ -10,8 +10,8 @@ use axum::extract::{FromRequest, FromRequestParts, Request, State};
 use axum::http::request::Parts;
 use muster_api::cluster::join::{AuthorityProof, JoinProgress, JoinRequest, JoinStep};
 use muster_control::{
-    AuditKind, AuditReport, AuditResult, AuditSubject, Change, Control, JoinTokenChange, Millis, NodeId, NodeName,
-    Outcome, ShortText, SubjectKind, UserName, peer_host,
+    AuditKind, AuditReport, AuditResult, AuditSubject, AuditValue, Change, Control, JoinTokenChange, Millis, NodeId,
+    NodeName, Outcome, ShortText, SubjectKind, UserName, peer_host,
 };
 use muster_net::host::host_and_port;
 use muster_raft::{Group, MembersChange, View};
@@ -137,7 +137,9 @@ impl Application {
     async fn redeem(&self, app: &App, applicant: &Applicant, node: NodeId) -> Result<(), Problem> {
         let change = JoinTokenChange::Redeem { secret_hash: self.secret_hash, claim: self.claim };
         let detail = format!(" at {}", self.peer_address);
-        let report = applicant.report("redeem_join_token", node, &detail);
+        let report = applicant
+            .report("redeem_join_token", node, &detail)
+            .with_parameter("peer_address", AuditValue::text(&self.peer_address));
         let result = match app.replica().propose(Change::JoinToken(change)).await {
             Ok(proposed) => match proposed.outcome {
                 Outcome::Done => Ok(()),
@@ -221,7 +223,8 @@ async fn perform(
             if group.members.iter().all(|member| member.node_id != node) {
                 let change = MembersChange::Add { node, address: address.clone() };
                 let result = app.replica().change_members(change, None, deadline).await.map_err(Problem::from);
-                group = app.audited(applicant.report("add_node", node, &format!(" at {address}")), result).await?;
+                let report = applicant.report("add_node", node, &format!(" at {address}"));
+                group = app.audited(report.with_parameter("peer_address", AuditValue::text(address)), result).await?;
             }
         }
         // The host has just passed its checks, so it need not wait for the task of the leader.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use muster_control::{AuditReport, AuditResult, AuditSubject, Control, LogIndex, NodeId, SubjectKind};
+use muster_control::{AuditReport, AuditResult, AuditSubject, AuditValue, Control, LogIndex, NodeId, SubjectKind};
 use muster_raft::{Group, Member, MembersChange, View};
 use tokio::time::Instant;
 
@@ -33,7 +33,15 @@ pub(super) fn report(
     };
     let object =
         |id: NodeId| AuditSubject::with_id(SubjectKind::Node, id, control.node(id).map(|node| node.name.as_str()));
-    nodes.into_iter().map(object).fold(writer.report(action, &target), AuditReport::with_object)
+    let report = nodes.into_iter().map(object).fold(writer.report(action, &target), AuditReport::with_object);
+    let (from, to) = match change {
+        MembersChange::Add { address, .. } => return report.with_parameter("peer_address", AuditValue::text(address)),
+        MembersChange::Replace { old, new } => (Some(*old), Some(*new)),
+        MembersChange::TransferLeadership { from, to } => (*from, *to),
+        MembersChange::Promote(_) | MembersChange::AddVoters(_) | MembersChange::Remove(_) => return report,
+    };
+    let number = |node: NodeId| AuditValue::Number(node.get());
+    report.with_parameter("from_node", from.map(number)).with_parameter("to_node", to.map(number))
 }
 
 /// Changes the members and records the result. `before` is a linearizable view.

@@ -50,7 +50,7 @@ pub(in crate::routes) async fn reload(
         return ApiResponse::items(caller.view.index, Vec::new(), &failures, MESSAGES);
     }
     let request = NodeRequest::new("PUT", RELOAD, writer.user().as_str());
-    let report = writer.report(audit::ACTION, &audit::target(&request));
+    let report = audit::report(&request, |action, target| writer.report(action, target));
     writer.submit().note_effect();
     // The task writes its audit records also if the client disconnects.
     let selected: Vec<Node> = nodes.iter().map(|(node, _)| (*node).clone()).collect();

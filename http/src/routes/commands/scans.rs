@@ -8,7 +8,7 @@ use std::sync::Arc;
 use axum::extract::State;
 use muster_api::Items;
 use muster_control::{
-    Action, ActiveResponse, Agent, AgentId, Change, CommandKind, Control, IssueCommand, LogIndex, Outcome,
+    Action, ActiveResponse, Agent, AgentId, AuditValue, Change, CommandKind, Control, IssueCommand, LogIndex, Outcome,
     RefusedAgent, Resource, Selector, Shared, TriggeredMessage, TriggeredResponse, UserName,
 };
 use muster_raft::Proposed;
@@ -69,19 +69,25 @@ async fn start(
     let is_implicit = list.is_none();
     let mut targets = targets(app, &caller, action, list, &mut failures).await.map_err(Problem::before_change)?;
     let (mut index, mut sent) = (caller.view.index, Vec::new());
+    let scan_of = |whom: &str| {
+        let report = writer.report("start_scan", &format!("{}: {whom}", action.as_str()));
+        report.with_parameter("permission", AuditValue::text(action.as_str()))
+    };
     if targets.first() == Some(&AgentId::MANAGER) {
         let manager = targets.remove(0);
         match manager_scan::start(app, &caller.view.control, writer.user().as_str()).await {
             Ok(()) => {
-                app.audit.record(writer.report("start_scan", &format!("{}: the manager", action.as_str()))).await;
+                app.audit.record(scan_of("the manager").with_parameter("of_manager", AuditValue::Flag(true))).await;
                 sent.push(manager);
             }
             Err(_) if is_implicit => {}
             Err(error) => error.add_to(&mut failures, manager),
         }
     }
-    let report =
-        |agents: &[AgentId]| writer.report("start_scan", &format!("{}: {} agents", action.as_str(), agents.len()));
+    let report = |agents: &[AgentId]| {
+        scan_of(&format!("{} agents", agents.len()))
+            .with_parameter("agent_count", AuditValue::Number(agents.len() as u64))
+    };
     let reports: Vec<_> = targets.chunks(AGENTS_AT_ONCE).map(report).collect();
     let (user, submission) = (writer.user().clone(), writer.submit());
     for (agents, report) in targets.chunks(AGENTS_AT_ONCE).zip(reports) {

@@ -132,7 +132,7 @@ pub(super) async fn handle(app: &Arc<App>, caller: &ReadContext, request: Reques
         None => Vec::new(),
     };
     nodes.push(node.clone());
-    let report = audit::report(caller, &node_request);
+    let report = audit::report(&node_request, |action, target| caller.report(action, target));
     manager_change::forward(app, nodes, node_request, report, index).await
 }
 

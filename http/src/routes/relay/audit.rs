@@ -1,7 +1,9 @@
 //! Audit records of changes that go to an upstream manager. The log does not contain such a change, and the manager
 //! knows only the user of muster. Reads of the enrollment password get a record too.
 
-use muster_control::{Action, AuditKind, AuditReport, AuditResult, AuditSubject, Node, Resource, SubjectKind};
+use muster_control::{
+    Action, AuditKind, AuditReport, AuditResult, AuditSubject, AuditValue, Node, Resource, SubjectKind,
+};
 use sha2::{Digest as _, Sha256};
 
 use super::manager_request::ManagerError;
@@ -10,19 +12,17 @@ use crate::app::App;
 use crate::extract::read_context::ReadContext;
 use crate::response::problem::Problem;
 
-/// Action of the records.
-pub(crate) const ACTION: &str = "change_manager";
+const ACTION: &str = "change_manager";
 
-/// Returns the target of a record. The hash comes before the query, because a long text is cut.
-pub(crate) fn target(request: &NodeRequest) -> String {
+/// Returns the report of a request. `of_caller` gets its action and target. The hash comes before the query, because a
+/// long target is cut.
+pub(crate) fn report(request: &NodeRequest, of_caller: impl FnOnce(&str, &str) -> AuditReport) -> AuditReport {
     let NodeRequest { method, path, query, body, .. } = request;
     let query = query.as_ref().map(|query| format!(", query {query}")).unwrap_or_default();
-    format!("{method} {path}, body sha256:{}{query}", hex::encode(Sha256::digest(body)))
-}
-
-/// Returns the report of a request whose permissions a read has checked.
-pub(crate) fn report(caller: &ReadContext, request: &NodeRequest) -> AuditReport {
-    AuditReport { kind: AuditKind::Change, ..caller.report(ACTION, &target(request)) }
+    let target = format!("{method} {path}, body sha256:{}{query}", hex::encode(Sha256::digest(body)));
+    AuditReport { kind: AuditKind::Change, ..of_caller(ACTION, &target) }
+        .with_parameter("method", AuditValue::text(method))
+        .with_parameter("path", AuditValue::text(path))
 }
 
 /// Records a read of a node's settings, if the response shows the enrollment password to this caller.

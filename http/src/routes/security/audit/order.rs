@@ -11,17 +11,17 @@ pub(super) fn subject(row: Row<'_>) -> Option<String> {
     let order = facts.order.as_ref()?;
     let by = after("by ", order.user.as_ref().map_or("", UserName::as_str));
     if let Some(version) = &facts.version {
-        let group = row.the(SubjectKind::Group, "");
+        let group = row.the(SubjectKind::Group);
         return Some(format!("version {} of {group}{}", version.number, aside(&[&message(version), &by])));
     }
     let is_named = row.list(SubjectKind::Agent).len() > 0;
-    let agents = (if is_named { row.agents("") } else { count(order.agents, "agent") }) + &origin(row);
+    let agents = (if is_named { row.agents() } else { count(order.agents, "agent") }) + &origin(row);
     let what = command(order.kind.as_str(), order.detail.as_ref().map_or("", ShortText::as_str), &agents);
     Some(format!("{what}{}", aside(&[&format!("command {}", order.index), &by])))
 }
 
 /// Returns words such as `the upgrade of web-01 to v4.14.7`.
-pub(super) fn command(kind: &str, detail: &str, agents: &str) -> String {
+fn command(kind: &str, detail: &str, agents: &str) -> String {
     match kind {
         "active_response" => format!("the active response{} on {agents}", after(" ", detail)),
         "upgrade" => format!("the upgrade of {agents}{}", after(" to ", detail)),
@@ -33,7 +33,7 @@ pub(super) fn command(kind: &str, detail: &str, agents: &str) -> String {
 /// Returns the groups or nodes that selected the agents of a command, such as ` in the group web`.
 pub(super) fn origin(row: Row<'_>) -> String {
     let places = [(" in ", SubjectKind::Group), (" on ", SubjectKind::Node)].into_iter();
-    places.filter(|(_, kind)| row.list(*kind).len() > 0).map(|(word, kind)| after(word, &row.the(kind, ""))).collect()
+    places.filter(|(_, kind)| row.list(*kind).len() > 0).map(|(word, kind)| after(word, &row.the(kind))).collect()
 }
 
 pub(super) fn message(version: &AuditVersion) -> String {
@@ -154,9 +154,7 @@ fn failure(AuditFailure { agent, reason, detail }: &AuditFailure) -> String {
     match reason.as_str() {
         "refused" => format!("{agent} refused it{}", after(" with ", &detail)),
         "files_rejected" => format!("{agent} rejected the files{}", after(" for an error in ", &detail)),
-        "daemons_silent" => {
-            format!("{} stopped answering on {agent}", and(&text.split(", ").map(str::to_owned).collect::<Vec<_>>()))
-        }
+        "daemons_silent" => format!("{text} stopped answering on {agent}"),
         "disappeared" => format!("{agent} did not stay connected"),
         _ => format!("{agent} failed{}", after(" with ", &detail)),
     }

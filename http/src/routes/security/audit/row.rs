@@ -1,14 +1,11 @@
 //! The parts of a sentence that all actions share: the author, lists of objects, numbers and quoted texts.
 
-use muster_control::{AuditFacts, AuditRecord, AuditResult, AuditSubject, SubjectKind};
+use muster_control::{AuditFacts, AuditParameters, AuditRecord, AuditResult, AuditSubject, SelectorKind, SubjectKind};
 
 /// Largest number of names in a list. The record has more.
 const NAMED: usize = 5;
 
 /// A record that is put into words.
-///
-/// Its typed fields come first. The target has what they lack, and everything in records of version 0.1. Both are empty
-/// in a count of different requests.
 #[derive(Clone, Copy)]
 pub(super) struct Row<'a>(pub(super) &'a AuditRecord);
 
@@ -23,29 +20,6 @@ pub(super) struct List<'a> {
 }
 
 impl<'a> Row<'a> {
-    /// End of the target of a change that ignores maintenance windows.
-    const OVERRIDE: &'static str = " (overrides maintenance windows)";
-
-    /// Returns the action. Records without typed fields have one name for several actions.
-    pub(super) fn action(self) -> &'a str {
-        let target = self.target();
-        match self.0.action() {
-            "steer_command" if target.starts_with("pause") => "pause_command",
-            "steer_command" if target.starts_with("resume") => "resume_command",
-            "steer_command" => "cancel_command",
-            "drain_node" if target.ends_with("not any more") => "undrain_node",
-            "maintain_nodes" if target == "rebalance" => "rebalance",
-            "maintain_nodes" => "restart_nodes",
-            "retention" if target.ends_with(": removed") => "remove_retention",
-            "retention" if target.ends_with(": confirmed") => "confirm_retention",
-            "retention" => "set_retention",
-            "enrollment_token" if target.ends_with(": revoked") => "revoke_enrollment_token",
-            "enrollment_token" if target.ends_with(" tokens") => "remove_enrollment_tokens",
-            "enrollment_token" => "create_enrollment_token",
-            action => action,
-        }
-    }
-
     /// Returns the subject of the sentence.
     pub(super) fn author(self) -> String {
         let user = self.0.user.as_str();
@@ -66,19 +40,8 @@ impl<'a> Row<'a> {
         matches!(self.0.result(), AuditResult::Done | AuditResult::Partial)
     }
 
-    pub(super) fn overrides_windows(self) -> bool {
-        ["roll_out", "change_group_files"].contains(&self.0.change.as_str())
-            && self.0.target.as_str().ends_with(Self::OVERRIDE)
-    }
-
-    pub(super) fn target(self) -> &'a str {
-        let target = self.0.target.as_str();
-        target.strip_suffix(Self::OVERRIDE).filter(|_| self.overrides_windows()).unwrap_or(target)
-    }
-
-    /// Returns the parts of the target before and after a separator.
-    pub(super) fn split(self, separator: &str) -> (&'a str, &'a str) {
-        self.target().split_once(separator).unwrap_or((self.target(), ""))
+    pub(super) fn parameters(self) -> Option<&'a AuditParameters> {
+        self.0.facts()?.parameters.as_ref()
     }
 
     pub(super) fn objects(self) -> &'a [AuditSubject] {
@@ -101,20 +64,18 @@ impl<'a> Row<'a> {
         List { names, more, is_open: last == Some(kind) && more < facts.more_objects }
     }
 
-    /// Returns words such as `the groups web and db`. `stored` is the part of the target that lists them.
-    pub(super) fn the(self, kind: SubjectKind, stored: &str) -> String {
-        match self.list(kind) {
-            list if list.len() > 0 => list.with_noun(kind),
-            _ if stored == "all" => format!("all {}", nouns(kind).1),
-            _ => List::parse(stored).with_noun(kind),
-        }
+    /// Returns words such as `the groups web and db`. Without objects, they are `all groups` or just `groups`.
+    pub(super) fn the(self, kind: SubjectKind) -> String {
+        let (list, selector) = (self.list(kind), self.0.facts().and_then(|facts| facts.selector.as_ref()));
+        let is_all = list.len() == 0 && selector.is_some_and(|selector| selector.kind == SelectorKind::All);
+        format!("{}{}", if is_all { "all " } else { "" }, list.with_noun(kind))
     }
 
     /// Like [`Row::the`], for places where the name of an agent needs no noun.
-    pub(super) fn agents(self, stored: &str) -> String {
+    pub(super) fn agents(self) -> String {
         let list = self.list(SubjectKind::Agent);
         let has_names = self.objects().iter().any(|object| object.kind == SubjectKind::Agent && object.name.is_some());
-        if has_names && list.len() > 0 { list.join(SubjectKind::Agent) } else { self.the(SubjectKind::Agent, stored) }
+        if has_names && list.len() > 0 { list.join(SubjectKind::Agent) } else { self.the(SubjectKind::Agent) }
     }
 
     /// Returns the objects that a partial success has left out.
@@ -130,18 +91,7 @@ impl<'a> Row<'a> {
     }
 }
 
-impl<'a> List<'a> {
-    pub(super) fn of(names: impl IntoIterator<Item = &'a str>) -> Self {
-        Self { names: names.into_iter().collect(), ..Self::default() }
-    }
-
-    /// Reads a list in a target, such as `001 002 and 4 more`.
-    pub(super) fn parse(stored: &'a str) -> Self {
-        let cut = stored.strip_suffix(" more").and_then(|items| items.rsplit_once(" and "));
-        let (items, more) = cut.and_then(|(items, more)| Some((items, more.parse().ok()?))).unwrap_or((stored, 0));
-        Self { more, ..Self::of(items.split_whitespace()) }
-    }
-
+impl List<'_> {
     pub(super) fn len(&self) -> u64 {
         self.names.len() as u64 + self.more
     }
@@ -161,9 +111,10 @@ impl<'a> List<'a> {
         and(&items)
     }
 
-    pub(super) fn with_noun(&self, kind: SubjectKind) -> String {
+    fn with_noun(&self, kind: SubjectKind) -> String {
         match (&self.names[..], self.len()) {
             ([name], 1) if kind == SubjectKind::Node && name.parse::<u64>().is_ok() => format!("node {name}"),
+            ([id], 1) if kind == SubjectKind::Command => format!("command {id}"),
             ([first, ..], _) if kind == SubjectKind::Node && first.starts_with("node") => self.join(kind),
             ([_], 1) => format!("the {} {}", nouns(kind).0, self.join(kind)),
             ([_, ..], count) if count <= NAMED as u64 => format!("the {} {}", nouns(kind).1, self.join(kind)),
@@ -228,5 +179,9 @@ pub(super) fn aside(remarks: &[&str]) -> String {
 
 /// Quotes a text of a user or an agent, so that it cannot pass for a part of the sentence.
 pub(super) fn quoted(text: &str) -> String {
-    if text.is_empty() { String::new() } else { format!("\"{}\"", text.replace(['"', '“', '”'], "'")) }
+    if text.is_empty() { String::new() } else { format!("\"{}\"", without_quotes(text)) }
+}
+
+pub(super) fn without_quotes(text: &str) -> String {
+    text.replace(['"', '“', '”'], "'")
 }

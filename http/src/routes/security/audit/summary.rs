@@ -6,8 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use muster_api::audit::{AuditOutcome, AuditSummary};
 use muster_control::{AuditFacts, AuditRecord, AuditResult, CommandId, Control, GroupName, LogIndex, SubjectKind};
 
-use super::row::{Row, after, aside, name, number, quoted};
-use super::{order, request};
+use super::order;
+use super::request::Request;
+use super::row::{Row, after, name, number, quoted};
 
 /// Largest number of staged versions that one sentence reports.
 const VERSIONS: usize = 3;
@@ -63,8 +64,7 @@ impl<'a> Summaries<'a> {
     fn of_request(&self, row: Row<'_>) -> (AuditOutcome, String) {
         let (facts, author, staged) = (row.0.facts(), row.author(), self.staged_by(row));
         let version = facts.into_iter().chain(staged.as_deref()).find_map(|facts| facts.version.as_deref());
-        let what = request::words(row, version)
-            .unwrap_or_else(|| format!("make the request {}{}", row.action(), aside(&[&quoted(row.target())])));
+        let [what, did] = Request { row, version }.words();
         let times = match facts.map_or(1, |facts| facts.count) {
             0 | 1 => String::new(),
             2 => " twice".to_owned(),
@@ -73,8 +73,8 @@ impl<'a> Summaries<'a> {
         let reason = facts.and_then(|facts| facts.reason.as_ref()).map(ToString::to_string);
         let reason = after(": ", &reason.or(row.0.refusal.map(|refusal| refusal.to_string())).unwrap_or_default());
         let words = match row.0.result() {
-            AuditResult::Done => format!("{author} {}{times}", request::past(&what)),
-            AuditResult::Partial => format!("{author} {}{times}, but skipped {}", request::past(&what), row.skipped()),
+            AuditResult::Done => format!("{author} {did}{times}"),
+            AuditResult::Partial => format!("{author} {did}{times}, but skipped {}", row.skipped()),
             AuditResult::Refused => format!("{author} tried{times} to {what}, but was refused{reason}"),
             AuditResult::Unchanged => format!("{author} tried{times} to {what}, which changed nothing"),
             AuditResult::Unknown => format!("{author} tried{times} to {what}, and the result is unknown{reason}"),
@@ -92,7 +92,7 @@ impl<'a> Summaries<'a> {
     /// Returns the end of the version that a change of files has staged. Without a record of it, as from an earlier
     /// version, the history of the group may still have it.
     fn staged_by(&self, row: Row<'_>) -> Option<Cow<'_, AuditFacts>> {
-        let changes_files = ["put_group_file", "remove_group_file", "change_group_files"].contains(&row.action());
+        let changes_files = ["put_group_file", "remove_group_file", "change_group_files"].contains(&row.0.action());
         let is_direct = row.0.facts()?.version.as_ref().is_some_and(|version| !version.is_staged);
         let group = name(row.objects().first().filter(|_| changes_files && row.has_effect())?);
         // The cluster also stages a direct change, if the group requires staging before its first member arrives.
@@ -112,7 +112,7 @@ impl<'a> Summaries<'a> {
             Some((outcome, words)) => (outcome, format!("it {words}")),
             None => (AuditOutcome::Ordered, "its outcome was not recorded".to_owned()),
         };
-        match row.action() {
+        match row.0.action() {
             "restart" | "reconnect" | "active_response" | "upgrade" => Some(match self.commands.get(&index) {
                 Some(end) => it(Some(*end)),
                 None => {
@@ -162,7 +162,7 @@ fn untested(control: &Control, group: &str, request: &AuditFacts) -> Option<Audi
 
 /// Returns the words for a record of the cluster about the end of an order.
 fn of_end(row: Row<'_>) -> Option<(AuditOutcome, String)> {
-    let node = || row.the(SubjectKind::Node, "");
+    let node = || row.the(SubjectKind::Node);
     let restart = |what: String, failure: &str| match row.0.result() {
         AuditResult::Done => (AuditOutcome::Confirmed, format!("the restart of {what} succeeded")),
         AuditResult::Cancelled => {
@@ -170,13 +170,13 @@ fn of_end(row: Row<'_>) -> Option<(AuditOutcome, String)> {
         }
         _ => (AuditOutcome::Failed, format!("the restart of {what} failed{}", after(": ", failure))),
     };
-    let (outcome, mut words) = match row.action() {
+    let (outcome, mut words) = match row.0.action() {
         "end_command" | "end_version" => {
             let (outcome, ending) = order::ending(row.0.facts()?);
             (outcome, format!("{} {ending}", order::subject(row)?))
         }
         "end_node_restart" => restart(node(), "it was not seen to start again"),
-        "end_manager_restart" => restart(format!("the Wazuh manager of {}", node()), &quoted(row.target())),
+        "end_manager_restart" => restart(format!("the Wazuh manager of {}", node()), &quoted(row.0.target.as_str())),
         _ => return None,
     };
     words.get_mut(..1)?.make_ascii_uppercase();

@@ -3,27 +3,40 @@ use std::fs;
 use std::path::Path;
 
 use muster_control::{
-    AgentId, AuditChange, AuditKind, AuditRecord, AuditReport, AuditResult, AuditSubject, Change, ChangeId,
-    CommandKind, Control, Entry, FeatureLevel, LogIndex, Refusal, SubjectKind, Timestamp,
+    AgentId, AuditChange, AuditKind, AuditRecord, AuditReport, AuditResult, AuditSubject, AuditValue, Change, ChangeId,
+    CommandKind, Control, Entry, FeatureLevel, LogIndex, Millis, Refusal, ShortText, SubjectKind, Timestamp,
 };
 
+use super::request::templates;
 use super::summary::Summaries;
 
-/// A record and its sentence in each line: `action | target | objects | sentence`. A `!` marks a skipped object, and `-`
-/// a record without typed fields.
+/// A record and its sentence in each line: `action | target | objects and parameters | sentence`. A `!` marks a skipped
+/// object, and `-` a record without typed fields.
 const EXAMPLES: &str = include_str!("sentences.txt");
 
 /// Names of changes that are the action of no record: users cannot request them, or they stand for other actions.
 const NOT_ACTIONS: &str = "tick found_cluster renew_lease release_lease open_sessions close_sessions seen mark_sent \
     receipts raise_level bar_node notify record_polls enroll_https_agent use_api_key judge_ruleset report_ruleset \
-    record_enrollment_access authored keyed security audit end_login maintenance_windows";
+    record_enrollment_access authored keyed security audit end_login maintenance_windows issue_command roll_out \
+    steer_command retention enrollment_token maintain_nodes";
 
-/// Actions whose sentences `tests/api/groups/audit_outcomes.rs` checks.
-const ENDS: [&str; 2] = ["end_command", "end_version"];
+/// Actions whose sentences have no template.
+const ENDS: [&str; 4] = ["end_command", "end_version", "end_node_restart", "end_manager_restart"];
+
+fn value(text: &str) -> AuditValue {
+    let number = text.parse().ok().filter(|_| !text.starts_with('0')).map(AuditValue::Number);
+    let seconds = text.strip_suffix('s').and_then(|seconds| seconds.parse().ok()).map(Millis::from_secs);
+    let list = || AuditValue::List(text.split_terminator(',').map(ShortText::truncated).collect());
+    let typed = text.parse().ok().map(AuditValue::Flag).or(number).or(seconds.map(AuditValue::Duration));
+    typed.unwrap_or_else(|| if text.contains(',') { list() } else { AuditValue::text(text) })
+}
 
 fn report(action: &str, target: &str, objects: &str) -> AuditReport {
     let mut report = AuditReport::new(AuditKind::Change, "ops".parse().unwrap(), action, target);
-    for object in objects.split(' ').filter(|object| object.contains(':')) {
+    for (name, text) in objects.split(' ').filter_map(|parameter| parameter.split_once('=')) {
+        report = report.with_parameter(name, value(text));
+    }
+    for object in objects.split(' ').filter(|object| object.contains(':') && !object.contains('=')) {
         let parts: Vec<&str> = object.trim_start_matches('!').split(':').collect();
         let kind = SubjectKind::WORDS.iter().find(|(word, _)| *word == parts[0]).unwrap().1;
         let subject = AuditSubject::with_id(kind, parts[1], parts.last().copied());
@@ -85,11 +98,39 @@ fn every_action_has_a_sentence() {
     for sources in ["src", "../control/src"] {
         find_actions(&Path::new(env!("CARGO_MANIFEST_DIR")).join(sources), &mut actions);
     }
-    let known = examples().map(|[action, ..]| action).chain(NOT_ACTIONS.split(' ')).chain(ENDS);
-    let known: BTreeSet<String> = known.map(str::to_owned).collect();
+    let templated = || templates().flat_map(|[actions, ..]| actions.split(' '));
+    let known: BTreeSet<String> = templated().chain(NOT_ACTIONS.split(' ')).chain(ENDS).map(str::to_owned).collect();
     let different: Vec<_> = actions.symmetric_difference(&known).collect();
-    assert!(different.is_empty(), "the sources and sentences.txt differ in these actions: {different:?}");
-    assert!(!EXAMPLES.contains("made the request"), "add the words to request.rs");
+    assert!(different.is_empty(), "the sources and templates.txt differ in these actions: {different:?}");
+    assert_eq!(templated().find(|action| examples().all(|[own, ..]| own != *action)), None, "add it to sentences.txt");
+}
+
+#[test]
+fn examples_have_the_parameters_that_the_sources_set() {
+    let read = |path: &str| fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(path)).unwrap();
+    let sources = [
+        "../control/src/audit/apply/facts/parameters.rs",
+        "../control/src/enrollment/apply.rs",
+        "src/routes/cluster/join.rs",
+        "src/routes/cluster/membership_audit.rs",
+        "src/routes/commands/scans.rs",
+        "src/routes/import.rs",
+        "src/routes/relay/audit.rs",
+    ];
+    let sources = sources.map(read).concat();
+    let calls = ["all.set(\"", ".with_parameter(\""].into_iter().flat_map(|call| sources.split(call).skip(1));
+    let set: BTreeSet<&str> = calls.filter_map(|rest| rest.split('"').next()).collect();
+    let words = examples().flat_map(|[_, _, objects, _]| objects.split(' '));
+    assert_eq!(words.filter_map(|word| Some(word.split_once('=')?.0)).collect::<BTreeSet<_>>(), set);
+    let manual = read("../docs/reference/audit-records.md");
+    assert_eq!(set.iter().find(|name| !manual.contains(&format!("`{name}`"))), None, "add it to the manual");
+}
+
+#[test]
+fn record_of_an_earlier_release_shows_its_change_and_target() {
+    let mut record = stored(report("require_staging", "web, not any more", "group:web"));
+    record.details.as_mut().unwrap().facts.parameters = None;
+    assert_eq!(sentence(&record), r#"ops made the request require_staging ("web, not any more")."#);
 }
 
 #[test]
@@ -115,7 +156,7 @@ fn refusal_of_any_request_reads_as_an_attempt() {
         };
         for (text, start) in records.iter().map(sentence).zip(["ops tried to ", "ops tried twice to "]) {
             assert!(text.starts_with(start) && text.ends_with(", but was refused: unknown group."), "{text}");
-            assert!(["  ", " ,", "()", "make the request"].iter().all(|gap| !text.contains(gap)), "{text}");
+            assert!(["  ", " ,", "()", "{", "["].iter().all(|gap| !text.contains(gap)), "{text}");
         }
     }
 }
