@@ -8,7 +8,7 @@
 //! [`host`] checks the host names that people write, and [`ephemeral_ports`] reads the range of outgoing ports.
 //!
 //! [`section!`] declares the keys of the configuration. [`AtomicFile`] replaces a file, [`LimitTable`] counts what each
-//! client has used, and [`Backoff`] spaces retries.
+//! client has used, [`Backoff`] spaces retries, and [`StateFile`] passes a state to the next process.
 
 mod agent_verifier;
 mod atomic_file;
@@ -29,6 +29,7 @@ mod retry_after;
 mod server_verifier;
 pub mod settings;
 mod stand_in;
+mod state_file;
 #[cfg(test)]
 mod testing;
 
@@ -48,3 +49,4 @@ pub use reloadable::Reloadable;
 pub use retry_after::retry_after;
 pub use server_verifier::ServerVerifier;
 pub use stand_in::stand_in;
+pub use state_file::StateFile;
