@@ -1,24 +1,24 @@
 //! Proposes the audit records of requests that have no entry of their own: logins, reads of keys, snapshots and
 //! membership changes.
 //!
-//! One task proposes them in batches. If the log accepts no entries, the records wait on this node, also across a stop.
-//! Only a read of secrets fails without its record.
+//! One task proposes them in batches. If the log accepts no entries, the records wait on this node. A [`StateFile`] has
+//! them and the open counts, so they outlast a stop or a kill. Only a read of secrets fails without its record.
 
 mod pending;
 
-use std::fs;
 use std::path::PathBuf;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use muster_control::{AuditChange, AuditReport, Change, ChangeId, FeatureLevel};
+use muster_net::StateFile;
 use muster_raft::{ProposeError, Replica};
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, timeout};
 
 use pending::Pending;
 
-/// Longest time for which a successful request waits for its record.
+/// Longest time for which a successful request waits for the commit of its record, and then for the file.
 const COMMIT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Interval at which the node proposes records that no request waits for, and repeats a failed proposal.
@@ -30,9 +30,8 @@ const PROPOSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The audit records that this node has to propose.
 pub(crate) struct AuditReporter {
     replica: Replica,
-    pending: Mutex<Pending>,
-    /// Passes the records from a stopping node to its next process.
-    file: Option<PathBuf>,
+    pending: Arc<Mutex<Pending>>,
+    file: StateFile,
     wake: Notify,
     progress: watch::Sender<Progress>,
 }
@@ -48,21 +47,19 @@ struct Progress {
 impl AuditReporter {
     /// Creates a reporter with the records that the previous process has left in `file`.
     pub(crate) fn new(replica: Replica, file: Option<PathBuf>) -> Self {
-        let left = file.as_ref().and_then(|file| fs::read(file).ok()).map(|bytes| Pending::from_bytes(&bytes));
-        if matches!(left, Some(None)) {
+        let left = Pending::from_bytes(&StateFile::read(file.as_deref())).unwrap_or_else(|| {
             tracing::warn!("the file of pending audit records is damaged, its records are lost");
-        }
-        Self {
-            replica,
-            pending: Mutex::new(left.flatten().unwrap_or_default()),
-            file,
-            wake: Notify::new(),
-            progress: watch::Sender::default(),
-        }
+            Pending::default()
+        });
+        let pending = Arc::new(Mutex::new(left));
+        let stored = Arc::clone(&pending);
+        let file = StateFile::start(file, move || lock(&stored).to_bytes());
+        Self { replica, pending, file, wake: Notify::new(), progress: watch::Sender::default() }
     }
 
     /// Records a request, or counts it if it repeats an earlier one. Only a successful request that gets a record of
-    /// its own waits for the commit. Therefore failed requests cause at most one entry per [`INTERVAL`].
+    /// its own waits, until the record is committed or in the file. Therefore failed requests cause at most one entry and
+    /// two writes of the file per [`INTERVAL`].
     ///
     /// # Cancel safety
     /// After the first poll, dropping the future loses no record.
@@ -75,6 +72,9 @@ impl AuditReporter {
             let mut progress = self.progress.subscribe();
             let is_over = |progress: &Progress| progress.committed >= number || progress.has_failed;
             let _ = timeout(COMMIT_TIMEOUT, progress.wait_for(is_over)).await; // the record stays in the queue
+            if self.progress.borrow().committed < number {
+                _ = timeout(COMMIT_TIMEOUT, self.file.store()).await; // the write continues
+            }
         }
     }
 
@@ -91,10 +91,6 @@ impl AuditReporter {
 
     /// Proposes the records. Runs until it is cancelled.
     pub(crate) async fn run(&self) {
-        // The start has succeeded. If the file stayed, a crash would cause its records to be proposed twice.
-        if let Some(file) = &self.file {
-            _ = fs::remove_file(file); // usually there is none
-        }
         loop {
             let _ = timeout(INTERVAL, self.wake.notified()).await; // both cases continue in the same way
             self.pending().end_windows(Some(Instant::now()));
@@ -106,15 +102,7 @@ impl AuditReporter {
     pub(crate) async fn finish(&self) {
         self.pending().end_windows(None);
         _ = timeout(COMMIT_TIMEOUT, self.propose_all()).await; // the queue shows the result
-        let pending = self.pending();
-        if let Some(file) = &self.file {
-            let records = pending.queued();
-            if records == 0 {
-                _ = fs::remove_file(file); // `run` may not have started
-            } else if let Err(error) = muster_net::write_atomically(file, &pending.to_bytes(), 0o600) {
-                tracing::warn!(%error, records, "cannot store the pending audit records, they are lost");
-            }
-        }
+        self.file.store().await;
     }
 
     /// Proposes records until none is left, or a proposal fails.
@@ -128,6 +116,7 @@ impl AuditReporter {
             }
             let committed = self.pending().confirm(id);
             self.progress.send_replace(Progress { committed, has_failed: false });
+            self.file.store().await; // otherwise the next process would propose the batch again
         }
     }
 
@@ -138,6 +127,10 @@ impl AuditReporter {
     }
 
     fn pending(&self) -> MutexGuard<'_, Pending> {
-        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.pending)
     }
+}
+
+fn lock(pending: &Mutex<Pending>) -> MutexGuard<'_, Pending> {
+    pending.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -63,7 +63,7 @@ pub struct ApiConfig {
     pub join_signer: Option<Arc<dyn JoinSigner>>,
     /// The files of this host. With `None`, no other host can copy its settings.
     pub host: Option<Arc<dyn NodeHost>>,
-    /// File for the audit records that a stopping node cannot commit. With `None`, they are lost.
+    /// File that passes the uncommitted audit records to the next process. With `None`, they are lost.
     pub audit_file: Option<PathBuf>,
 }
 

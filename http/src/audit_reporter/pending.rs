@@ -102,20 +102,24 @@ impl Pending {
         Some((id, change(length)))
     }
 
-    /// Returns the number of reports in the queue.
-    pub(super) fn queued(&self) -> usize {
-        self.queue.len()
-    }
-
-    /// Encodes the queue: the id and length of the proposed batch, which may have been applied, and then all reports.
+    /// Encodes the id and length of the proposed batch, which may have been applied, then the queue and the open counts.
+    /// The next process proposes these counts as if their windows had ended. Without reports, the result is empty.
     pub(super) fn to_bytes(&self) -> Vec<u8> {
+        let counts = self.windows.values().flatten().filter_map(|window| window.counted.as_ref());
+        let reports: Vec<AuditReport> = self.queue.iter().chain(counts).cloned().collect();
+        if reports.is_empty() {
+            return Vec::new();
+        }
         let (id, length) = self.proposed.unwrap_or((ChangeId::new([0; 16]), 0));
-        let reports = Change::Audit(AuditChange::Report(self.queue.iter().cloned().collect())).to_bytes();
+        let reports = Change::Audit(AuditChange::Report(reports)).to_bytes();
         [id.as_bytes().as_slice(), (length as u32).to_le_bytes().as_slice(), reports.as_slice()].concat()
     }
 
     /// Decodes the result of [`Pending::to_bytes`].
     pub(super) fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        if bytes.is_empty() {
+            return Some(Self::default());
+        }
         let (id, rest) = bytes.split_first_chunk::<16>()?;
         let (length, rest) = rest.split_first_chunk::<4>()?;
         let Change::Audit(AuditChange::Report(reports)) = Change::from_bytes(rest).ok()? else { return None };
@@ -183,11 +187,10 @@ mod tests {
     }
 
     #[test]
-    fn next_process_continues_with_the_same_batch() {
+    fn next_process_gets_the_same_batch_and_the_open_counts() {
         let (mut pending, now) = (Pending::default(), Instant::now());
         (0..4).for_each(|_| _ = add(&mut pending, AuditKind::Login, 1, now));
         let batch = pending.batch();
-        pending.end_windows(None);
         let mut next = Pending::from_bytes(&pending.to_bytes()).unwrap();
         assert_eq!(counts(&next), [1, 3]);
         assert_eq!(next.batch(), batch);

@@ -446,6 +446,29 @@ fn completion_and_man_pages_describe_all_commands() {
 }
 
 #[test]
+fn open_counts_of_the_audit_log_outlast_a_kill() {
+    let single = Single::new();
+    let config = single.config("one", "");
+    let node = single.start(&config);
+    single.serves();
+    let user = User(&single);
+    user.log_in();
+    let file = single.data_dir().join("pending-audit-records");
+    let logins = || {
+        let records = user.json("audit --action login --by wazuh");
+        records.as_array().expect("records").iter().filter_map(|record| record["count"].as_u64()).sum::<u64>()
+    };
+    wait_for("record of the first login", || (logins() == 1 && !file.exists()).then_some(()));
+    user.log_in(); // the node only counts this login, and would record the count after an hour
+    wait_for("stored count", || file.exists().then_some(()));
+    assert_eq!(logins(), 1);
+    drop(node);
+    let _node = single.start(&config);
+    single.serves();
+    wait_for("record of the count", || (logins() == 2).then_some(()));
+}
+
+#[test]
 fn the_audit_log_of_cluster_and_file_is_verified() {
     let single = Single::new();
     let path = |name: &str| single.directory.path().join(name);
