@@ -21,6 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use muster_control::{AgentId, UserName};
+use muster_net::StateFile;
 use muster_raft::Replica;
 use tokio::sync::Semaphore;
 use tokio::task::JoinSet;
@@ -35,6 +36,7 @@ pub use self::manager_socket::{SocketKind, SocketStatus};
 use muster_wazuh::v4::{AnalysisMessage, InvalidAnalysisMessage, MAX_PAYLOAD, Recipient};
 
 use self::response::{LIFETIME, Program, Response};
+use self::response_records::RecordQueue;
 use self::response_router::ResponseRouter;
 use crate::v4::config::GatewayConfig;
 use crate::v4::metrics::Metrics;
@@ -53,12 +55,14 @@ const FINISH_WITHIN: Duration = Duration::from_secs(2);
 pub(crate) struct AnalysisReplies {
     stop: CancellationToken,
     tasks: JoinSet<()>,
-    /// Tasks of the [`ResponseRouter`].
+    /// Tasks that propose responses and records.
     response_tasks: JoinSet<()>,
     statuses: Vec<SocketStatus>,
     pub(crate) ledger: Arc<ResponseLedger>,
     committed: Arc<CommittedResponses>,
     replica: Replica,
+    /// Files of the ledger and of the records.
+    files: [StateFile; 2],
     _following: AbortOnDropHandle<()>,
 }
 
@@ -89,16 +93,23 @@ impl AnalysisReplies {
         // A message may fill only half of the write backlog, so that commands still fit.
         let longest = config.channel.write_backlog / 2;
         let (ledger, daemon) = (ResponseLedger::new(metrics.clone()), UserName::of_analysis_daemon(&config.node_name));
+        let (records, recorder) = RecordQueue::new(metrics.clone());
+        let files = [
+            ledger.keep_in(config.state_file("lost-responses")),
+            records.keep_in(config.state_file("pending-response-records")),
+        ];
         let committed = Arc::new(CommittedResponses::left_in(&replica.view().control, &daemon, &ledger));
         let _following = AbortOnDropHandle::new(tokio::spawn(committed.clone().follow(replica.clone())));
-        let (responses, response_tasks) = ResponseRouter::start(
+        let (responses, mut response_tasks) = ResponseRouter::start(
             config,
             longest,
             replica.clone(),
             manager.clone(),
             metrics.clone(),
             committed.clone(),
+            records,
         );
+        response_tasks.spawn(recorder.run(replica.clone(), daemon));
         let capacity = Arc::new(Semaphore::new(MAX_QUEUED_BYTES));
         let dispatcher = Arc::new(Dispatcher {
             longest,
@@ -117,7 +128,7 @@ impl AnalysisReplies {
             let (stop, dispatcher) = (stop.clone(), dispatcher.clone());
             tasks.spawn(async move { dispatcher.read(socket, stop).await });
         }
-        Ok(Self { stop, tasks, response_tasks, statuses, ledger, committed, replica, _following })
+        Ok(Self { stop, tasks, response_tasks, statuses, ledger, committed, replica, files, _following })
     }
 
     /// Returns the status of each socket.
@@ -125,8 +136,9 @@ impl AnalysisReplies {
         &self.statuses
     }
 
-    /// Stops reading, and delivers and records the active responses that wait.
-    pub(crate) async fn finish(mut self) {
+    /// Stops reading, and delivers and records the active responses that wait. Returns the files to store after the
+    /// connections have closed, because their last responses end only then.
+    pub(crate) async fn finish(mut self) -> [StateFile; 2] {
         self.stop.cancel();
         while let Some(ended) = self.tasks.join_next().await {
             if let Err(error) = ended {
@@ -134,9 +146,11 @@ impl AnalysisReplies {
             }
         }
         if timeout(FINISH_WITHIN, async { while self.response_tasks.join_next().await.is_some() {} }).await.is_err() {
-            tracing::warn!("shutdown timeout reached, waiting active responses or their records are lost");
+            tracing::warn!("shutdown timeout reached, active responses or their records still wait");
+            self.response_tasks.shutdown().await;
         }
         self.committed.hand_over(&self.replica.view().control);
+        self.files
     }
 }
 

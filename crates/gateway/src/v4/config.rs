@@ -54,6 +54,8 @@ pub struct GatewayConfig {
     pub upgrade_authority: Reloadable<Option<String>>,
     /// Keeps the socket `ar` of [`EventsConfig::manager_sockets`] for the next process. Default: none.
     pub socket_store: Option<Arc<dyn SocketStore>>,
+    /// Directory for the files that pass waiting alerts, records and losses to the next process. Default: none.
+    pub state_dir: Option<PathBuf>,
     /// Gets the agents of this node whose sessions wait for a quorum, within 5 s.
     pub uncommitted: watch::Sender<UncommittedSessions>,
 }
@@ -293,6 +295,10 @@ section! {
 }
 
 impl GatewayConfig {
+    pub(crate) fn state_file(&self, name: &str) -> Option<PathBuf> {
+        self.state_dir.as_ref().map(|directory| directory.join(name))
+    }
+
     /// Returns the default settings for a node with this name and these addresses.
     pub fn new(node_name: NodeName, enrollment: SocketAddr, channel: SocketAddr) -> Self {
         Self {
@@ -307,6 +313,7 @@ impl GatewayConfig {
             uncertified_addresses: Reloadable::default(),
             events: EventsConfig::default(),
             socket_store: None,
+            state_dir: None,
             uncommitted: watch::Sender::default(),
             upgrades: UpgradeConfig::default(),
         }

@@ -256,7 +256,7 @@ impl Gateway {
         self.channel.replica.node_rpc().clear_handler();
         finished(self.ports).await;
         finished(vec![self.drain]).await;
-        self.analysis_replies.finish().await;
+        let response_files = self.analysis_replies.finish().await;
         // The rest of the time is for counting what is cut off, and for the last updates.
         let for_agents = (deadline - grace / 6).saturating_duration_since(Instant::now());
         let (closed, enrolled) = tokio::join!(
@@ -274,6 +274,9 @@ impl Gateway {
         }
         self.manager_task.finish(deadline).await;
         self.events.finish(deadline).await;
+        for file in response_files {
+            file.store().await;
+        }
     }
 }
 

@@ -54,6 +54,7 @@ pub(super) fn v4_config(
         upgrades: config.upgrades.clone(),
         upgrade_authority: tls.upgrade_authority.clone(),
         socket_store: Some(kept_socket),
+        state_dir: Some(config.node.data_dir.clone()),
         uncommitted: host.uncommitted.clone(),
     }
 }

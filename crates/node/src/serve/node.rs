@@ -1,7 +1,6 @@
 //! Starts the parts of a node in order: replica, session lease, streams, manager, notifications, gateways, HTTP API.
 //! Stops them in reverse order.
 
-use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -58,8 +57,6 @@ pub(super) struct Node {
     gateway: Gateway,
     https_gateway: Option<HttpsGateway>,
     api: Api,
-    /// File that keeps the recent losses of active responses for the next process.
-    lost_responses: PathBuf,
     stop_within: Duration,
 }
 
@@ -91,7 +88,6 @@ impl Node {
         tokio::spawn(outage_log::run(replica.clone()));
         let mut lease = Lease::start(replica.clone(), config);
         let mut enrollment_record = EnrollmentRecord::new(config, &enrollment);
-        let lost_responses = config.node.data_dir.join("lost-responses");
         let opened = async {
             // Before the node has read its log, so that a stream misses none of the changes.
             let streams = Streams::start(config, tls.stream.clone(), &replica)?;
@@ -109,7 +105,6 @@ impl Node {
             let backups = Backups::start(config, &replica, &mut registry);
             let agents = gateways::v4_config(config, &enrollment, &tls, &host, Arc::clone(&kept_socket));
             let gateway = Gateway::start(agents, replica.clone(), &mut registry, tls.enrollment.clone())?;
-            gateway.response_ledger().load(&lost_responses);
             gateway.response_ledger().count_discarded(kept_socket.end_absence());
             lease.report_events(gateway.event_forwarder().received());
             let api = ApiConfig {
@@ -165,7 +160,6 @@ impl Node {
                     gateway,
                     https_gateway,
                     api,
-                    lost_responses,
                     stop_within,
                 }))
             }
@@ -207,16 +201,12 @@ impl Node {
             self.api.stop(rest().min(reserve)).await;
             self.notifier.stop(rest()).await;
         };
-        let responses = self.gateway.response_ledger();
         let (stopped, (), ()) = tokio::join!(stopping, self.gateway.stop(rest()), clients);
         if let Err(error) = stopped {
             tracing::error!(%error, "stopping the HTTPS listener for agents failed");
         }
         self.host.stop(deadline.saturating_duration_since(Instant::now()) / 4).await;
         self.streams.stop().await;
-        if let Err(error) = responses.store(&self.lost_responses) {
-            tracing::warn!(%error, "count of lost active responses not stored");
-        }
         close(self.replica, self.lease, deadline).await;
     }
 }

@@ -54,9 +54,19 @@ fn node_forwards_events_and_owns_the_reply_socket() {
     wait_for("end of the socket for replies", || (!path("ar").exists()).then_some(()));
 
     // The next process adds to the losses of the last hour.
-    let _node = single.start(&config);
+    let file = single.data_dir().join("lost-responses");
+    let at_stop = std::fs::read(&file).expect("a file");
+    let node = single.start(&config);
     single.serves();
     wait_for("new socket for replies", || daemon.send_to(b"nonsense", path("ar")).ok());
     let is_kept = |line: &str| is_reported(line) && line.contains("message was invalid");
     wait_for("report of both losses", || single.printed().lines().any(is_kept).then_some(()));
+
+    // The losses also outlast a kill.
+    let has_grown = || std::fs::read(&file).is_ok_and(|stored| stored.len() > at_stop.len());
+    wait_for("stored loss", || has_grown().then_some(()));
+    drop(node);
+    let _node = single.start(&config);
+    single.serves();
+    wait_for("report after the kill", || single.printed().lines().any(is_kept).then_some(()));
 }

@@ -38,6 +38,7 @@ impl CommittedResponses {
             for (agent, delivery) in command.deliveries.iter() {
                 if !delivery.stage.is_final() {
                     let (agent, ticket) = (Some(*agent), ledger.receive(Some(*agent)));
+                    ticket.leave_memory();
                     waiting.push(Committed { command: command.head.id, index: control.index(), agent, ticket });
                 } else if let Some(cause) = cause(delivery.stage).filter(|_| is_recent) {
                     ledger.remember(&[*agent], cause, true);
@@ -48,6 +49,7 @@ impl CommittedResponses {
     }
 
     pub(super) fn add(&self, response: Committed) {
+        response.ticket.leave_memory();
         self.lock().push(response);
     }
 

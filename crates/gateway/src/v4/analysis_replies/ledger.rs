@@ -3,13 +3,13 @@
 //! Each response has one [`Ticket`] from its arrival to its end, also while it waits in the log. Only the end of a ticket
 //! counts a response as sent or lost, and a ticket cannot end without doing so.
 
-use std::path::Path;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use std::{fs, io};
 
 use muster_control::AgentId;
-use muster_net::{LogThrottle, write_atomically};
+use muster_net::{LogThrottle, StateFile};
 use muster_spool::{LossCause, Losses};
 use tokio::time::Instant;
 
@@ -18,6 +18,10 @@ use crate::v4::session::ReplyDropReason;
 
 /// Shortest time between two log messages.
 const LOG_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Cause for the responses that were only in memory when the previous process last wrote its file.
+const CRASHED: LossCause =
+    LossCause { label: "crashed", reason: "the node crashed during the delivery, which may have succeeded" };
 
 /// The balance of the active responses, and their recent losses.
 pub struct ResponseLedger {
@@ -31,12 +35,17 @@ struct RecentLosses {
     all: Losses,
     /// Those that the next process cannot find in the log.
     outside_log: Losses,
+    /// Agents of the responses that a kill would lose, by the number of the ticket.
+    in_memory: BTreeMap<u64, Option<AgentId>>,
+    /// Number of the newest ticket.
+    tickets: u64,
 }
 
 /// A response that waits. If the ticket is dropped, the response counts as lost because the node stops.
 #[must_use]
 pub(super) struct Ticket {
     ledger: Arc<ResponseLedger>,
+    number: u64,
     /// Agents that a loss affects. There are none as long as they are unknown.
     agents: Vec<AgentId>,
     outcome: Outcome,
@@ -62,32 +71,39 @@ impl ResponseLedger {
         self.losses().all.describe("active response")
     }
 
-    /// Writes the recent losses to a file, when the node has stopped.
-    ///
-    /// # Errors
-    /// Fails if the file cannot be written.
-    pub fn store(&self, file: &Path) -> io::Result<()> {
-        let losses = self.losses().outside_log.clone();
-        if losses == Losses::default() {
-            return Ok(());
-        }
-        write_atomically(file, &minicbor::to_vec(losses).expect("writing to a vector cannot fail"), 0o600)
-    }
-
-    /// Adds the losses that the previous process has stored. A missing or damaged file has none.
-    pub fn load(&self, file: &Path) {
-        let earlier: Losses = minicbor::decode(&fs::read(file).unwrap_or_default()).unwrap_or_default();
+    /// Adds the losses that the previous process has left in a file, and keeps the file current. The file counts the
+    /// responses in memory as lost, because it is read only after the end of this process.
+    pub(super) fn keep_in(self: &Arc<Self>, path: Option<PathBuf>) -> StateFile {
+        let earlier: Losses = minicbor::decode(&StateFile::read(path.as_deref())).unwrap_or_default();
         let mut losses = self.losses();
         losses.all.add_earlier(&earlier);
         losses.outside_log.add_earlier(&earlier);
+        let ledger = Arc::clone(self);
+        StateFile::start(path, move || {
+            let RecentLosses { outside_log, in_memory, .. } = &*ledger.losses();
+            let mut lost = outside_log.clone();
+            if !in_memory.is_empty() {
+                lost.record(in_memory.values().flatten().copied(), CRASHED, in_memory.len() as u64);
+            }
+            if lost == Losses::default() {
+                Vec::new()
+            } else {
+                minicbor::to_vec(lost).expect("writing to a vector cannot fail")
+            }
+        })
     }
 
     /// Counts a new response for this agent.
     pub(super) fn receive(self: &Arc<Self>, agent: Option<AgentId>) -> Ticket {
         self.metrics.responses_received.inc();
         self.metrics.responses_waiting.inc();
+        let mut losses = self.losses();
+        losses.tickets += 1;
+        let number = losses.tickets;
+        losses.in_memory.insert(number, agent);
         Ticket {
             ledger: Arc::clone(self),
+            number,
             agents: Vec::from_iter(agent),
             outcome: Outcome::Lost(ReplyDropReason::Stopped),
             is_in_log: false,
@@ -126,6 +142,11 @@ impl ResponseLedger {
 }
 
 impl Ticket {
+    /// Notes that a kill of this process cannot lose the response any more.
+    pub(super) fn leave_memory(&self) {
+        self.ledger.losses().in_memory.remove(&self.number);
+    }
+
     /// Ends a response that was written completely, to all its agents.
     pub(super) fn sent(mut self) {
         self.outcome = Outcome::Sent;
@@ -155,6 +176,7 @@ impl Ticket {
 
 impl Drop for Ticket {
     fn drop(&mut self) {
+        self.leave_memory();
         match self.outcome {
             Outcome::Sent => _ = self.ledger.metrics.responses_sent.inc(),
             Outcome::Lost(cause) => self.ledger.lose(self, cause),
@@ -187,6 +209,25 @@ mod tests {
     use prometheus_client::registry::Registry;
 
     use super::*;
+
+    #[tokio::test]
+    async fn next_process_reports_what_a_killed_one_has_lost() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = Some(directory.path().join("lost-responses"));
+        let [killed, next] = [(); 2].map(|()| ResponseLedger::new(Metrics::default()));
+        let file = killed.keep_in(path.clone());
+        let [sent, expired, in_log, _waiting] = [1, 2, 3, 4].map(|id| killed.receive(Some(AgentId::new(id))));
+        sent.sent();
+        expired.lost(ReplyDropReason::Expired);
+        in_log.leave_memory();
+        file.store().await;
+        next.keep_in(path);
+        assert_eq!(
+            next.recent_losses().unwrap(),
+            "Lost 1 active response (agent 002), because no node could reach the agent in time. Lost 1 active \
+             response (agent 004), because the node crashed during the delivery, which may have succeeded."
+        );
+    }
 
     #[test]
     fn each_ticket_ends_as_sent_or_lost_with_its_agent() {

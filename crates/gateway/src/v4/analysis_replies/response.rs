@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use minicbor::{Decode, Encode};
 use muster_control::{
     ActiveResponse, AgentId, CommandKind, IssueCommand, MessageFormat, ResponseName, Selector, Shared,
     TriggeredMessage, TriggeredResponse, UserName,
@@ -32,10 +33,12 @@ pub(super) struct Response {
 }
 
 /// What all responses of one command have in common.
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Encode, Decode)]
 pub(super) struct Program {
+    #[n(0)]
     pub(super) name: ResponseName,
     /// Format of the message. It is `None` if the message is not for the agent's active response.
+    #[n(1)]
     pub(super) format: Option<MessageFormat>,
 }
 

@@ -40,7 +40,7 @@ pub(super) struct ResponseRouter {
 }
 
 impl ResponseRouter {
-    /// Starts the tasks that propose responses and records. They end after the router is dropped, when nothing waits any
+    /// Starts the task that proposes responses. It ends after the router is dropped, when nothing waits any
     /// more. `longest` is the largest payload that a connection accepts.
     pub(super) fn start(
         config: &GatewayConfig,
@@ -49,10 +49,10 @@ impl ResponseRouter {
         manager: SessionManagerHandle,
         metrics: Metrics,
         committed: Arc<CommittedResponses>,
+        records: RecordQueue,
     ) -> (Arc<Self>, JoinSet<()>) {
         let daemon = UserName::of_analysis_daemon(&config.node_name);
         let (for_log, waiting) = ResponseQueue::new(ResponseLimit::default());
-        let (records, recorder) = RecordQueue::new(metrics.clone());
         let router = Arc::new(Self {
             replica: replica.clone(),
             manager,
@@ -62,7 +62,6 @@ impl ResponseRouter {
             records,
         });
         let mut tasks = JoinSet::new();
-        tasks.spawn(recorder.run(replica.clone(), daemon.clone()));
         let proposer = Proposer { replica, longest, daemon, metrics, committed, router: Arc::downgrade(&router) };
         tasks.spawn(Arc::new(proposer).run(waiting));
         (router, tasks)

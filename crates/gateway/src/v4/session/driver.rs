@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use muster_control::{Activity, ChangeId, Dispatch, Event, UncommittedSessions};
-use muster_net::Backoff;
+use muster_net::{Backoff, StateFile};
 use muster_raft::{Notice, ProposeError, Proposed, Replica};
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
@@ -53,6 +53,7 @@ const DEFERRED_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) struct SessionManagerTask {
     finish: CancellationToken,
     task: JoinHandle<()>,
+    delayed_alerts: StateFile,
 }
 
 /// A finished attempt to propose a batch.
@@ -101,6 +102,7 @@ impl SessionManagerTask {
         packages: Arc<Packages>,
         metrics: Metrics,
     ) -> (SessionManagerHandle, Self) {
+        let (alerts, delayed_alerts) = DisconnectionAlerts::start(replica.node_id(), events, config);
         let GatewayConfig { agents: config, upgrades, uncommitted, .. } = config.clone();
         let (inputs, receiver) = mpsc::channel(INPUT_BACKLOG);
         let finish = CancellationToken::new();
@@ -114,7 +116,7 @@ impl SessionManagerTask {
             keepalives: TimesExchange::start(replica.clone(), Activity::Keepalive),
             event_times: TimesExchange::start(replica.clone(), Activity::Event),
             recent_events: Arc::clone(&handle.recent_events),
-            alerts: DisconnectionAlerts::new(replica.node_id(), events, config.disconnection_alert_time),
+            alerts,
             replica,
             config,
             uncommitted,
@@ -128,7 +130,7 @@ impl SessionManagerTask {
             gates: Default::default(),
         };
         let task = tokio::spawn(driver.run(receiver, finish.clone()));
-        (handle, Self { finish, task })
+        (handle, Self { finish, task, delayed_alerts })
     }
 
     /// Stops the session manager when all updates are in the log, or at `deadline`. Close the connections first.
@@ -139,6 +141,7 @@ impl SessionManagerTask {
             tracing::warn!("shutdown timeout reached, pending agent updates are lost");
             abort.abort();
         }
+        self.delayed_alerts.store().await;
     }
 }
 
@@ -201,7 +204,7 @@ impl Driver {
                 _ = sweep.tick() => {
                     let control = self.replica.view().control;
                     self.manager.sweep(&control, Instant::now());
-                    self.alerts.raise_due(&control);
+                    self.alerts.raise_due(&control, self.replica.now());
                     self.publish_uncommitted();
                 }
                 _ = request_checks.tick(), if self.manager.has_requests() || self.manager.has_daemon_checks() => {
@@ -227,7 +230,7 @@ impl Driver {
         match notice {
             Notice::Applied { events, .. } => {
                 self.manager.applied(&events, &view.control);
-                self.alerts.applied(&events, &view.control);
+                self.alerts.applied(&events, &view.control, self.replica.now());
             }
             Notice::Lagged => self.manager.jumped(&view.control),
         }

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use muster_control::{Change, CommandKind, Poll, PollKind, RecordPolls, Stage, Status};
+use muster_gateway::v4::GatewayConfig;
 use muster_wazuh::v4::ToAgent;
 use tokio::net::UnixDatagram;
 use tokio::time::timeout;
@@ -207,4 +208,33 @@ async fn an_agent_of_wazuh_5_gets_no_response_that_it_cannot_run() {
     site.propose(Change::RecordPolls(RecordPolls { polls: vec![poll] })).await;
     write(&analysis, "(local_source) [] NRN 001 kaspersky0 - 10.0.0.9").await;
     site.until_count("muster_analysis_answers_dropped_total{cause=\"no_program\"}", 1).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn record_without_a_quorum_outlasts_a_stop_or_a_kill() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name);
+    let adapt = |config: &mut GatewayConfig| {
+        (config.state_dir, config.events.answers) = (Some(directory.path().to_owned()), Some(path("ar")));
+    };
+    let mut site = Site::start_with(3, 1, adapt).await;
+    let mut agent = active_on(&site, 1, "here", Dialect::default()).await;
+    site.replicas.stop(2).await;
+    site.replicas.stop(3).await;
+    let analysis = UnixDatagram::unbound().unwrap();
+    analysis.connect(path("ar")).unwrap();
+    write(&analysis, &format!("(local_source) [] NRN {} {JSON}", agent.identity.id)).await;
+    expect_text(&mut agent, &format!("#!-execd {JSON}")).await;
+    let file = path("pending-response-records");
+    let left_by_a_kill = until("the record is stored", || async { std::fs::read(&file).ok() }).await;
+    drop(agent);
+    site.stop_gateway(1).await;
+    assert_eq!(std::fs::read(&file).unwrap(), left_by_a_kill);
+
+    site.start_gateway_without_lease(1, adapt);
+    site.replicas.restart(2).await;
+    site.until_count("muster_analysis_responses_committed_total", 1).await;
+    until("the file is removed", || async { (!file.exists()).then_some(()) }).await;
+    let control = site.replica().view().control;
+    assert_eq!(control.audit_log().iter().filter(|record| record.action() == "active_response").count(), 1);
 }
