@@ -106,6 +106,10 @@ pub struct SimulateArgs {
     #[arg(long, env = "MUSTER_ENROLLMENT_PASSWORD", hide_env_values = true)]
     pub password: Option<String>,
 
+    /// File with the enrollment password on its first line, in place of --password.
+    #[arg(long = "enrollment-password-file", value_name = "FILE", value_parser = first_line_of)]
+    password_from_file: Option<String>,
+
     /// Enrollment token from `muster agents tokens create`, for agents of version 5.0 or later. With it, they check the
     /// certificates of the nodes. Empty: they enroll with the password.
     #[arg(long, env = "WAZUH_ENROLLMENT_TOKEN", hide_env_values = true, value_parser = parse_token)]
@@ -175,6 +179,10 @@ fn parse_version(text: &str) -> Result<Versions, String> {
 /// Value of --enrollment-token.
 #[derive(Clone, Debug)]
 struct Token(Option<EnrollmentToken>);
+
+fn first_line_of(file: &str) -> std::io::Result<String> {
+    Ok(muster_cli::input::text_file::read(file.as_ref())?.lines().next().unwrap_or_default().to_owned())
+}
 
 fn parse_token(text: &str) -> Result<Token, InvalidEnrollmentToken> {
     let text = text.trim();
@@ -261,7 +269,8 @@ impl SimulateArgs {
             Some(nodes) => Enroller::new(servers).with_https(nodes.clone(), token()),
             None => Enroller::new(servers),
         };
-        Some(enroller.with_password(self.password.clone()).with_releases(releases).with_groups(self.groups.clone()))
+        let password = self.password_from_file.clone().or_else(|| self.password.clone());
+        Some(enroller.with_password(password).with_releases(releases).with_groups(self.groups.clone()))
     }
 
     fn enrollment_servers(&self) -> Vec<String> {
