@@ -48,7 +48,7 @@ build: prepare ## First contribution: Builds target/debug/muster. Cargo and edit
 	cargo build --locked --workspace --bin muster
 
 # `make bench` uses the same release build. Tests create an image from the development build.
-image: ## Release: Builds the image muster:latest for deploy/compose.yaml.
+image: ## Release: Builds the image muster:latest on this machine.
 	@tools/install-prerequisites
 	tools/with-rocksdb --from-source cargo build --locked --release --package muster
 	tools/image muster:latest "$(TARGET_DIR)/release/muster"
@@ -103,7 +103,7 @@ slow: prepare ## Long tests: Runs the long tests of CI.
 	tools/test --slow
 
 # Tests `docker compose up`, a node replacement and a restore, with the development build.
-compose-check: build ## Long tests: Tests compose.yaml. Needs Docker and age.
+compose-check: build ## Long tests: Tests compose.yaml. Needs Docker.
 	tests/hosts/compose "$(TARGET_DIR)/debug/muster"
 
 # COUNT (20) is the number of repeats.

@@ -1,4 +1,4 @@
-# Three nodes on this machine, built from the source or from MUSTER_IMAGE. They listen on loopback, unless .env says otherwise.
+# Three nodes on this machine. They listen on loopback, and keep their secrets and backups in ~/muster-state, unless .env says otherwise.
 #
 #   docker compose up                              builds and starts the nodes, and says how to log in
 #   docker compose run --rm admin cluster status   runs a muster command
@@ -6,16 +6,11 @@
 #
 # docs/operations/compose.md describes operation. This file also works with docker-compose 1.29.
 
-x-build: &build
-  context: .
-  args:
-    RUST_IMAGE: "${RUST_IMAGE:-docker.io/library/rust:1.100-bookworm}"
-    DEBIAN_IMAGE: "${DEBIAN_IMAGE:-docker.io/library/debian:bookworm-slim}"
-    MUSTER_IMAGE: "${MUSTER_IMAGE:-}"
+x-backups: &backups "${MUSTER_STATE:-~/muster-state}/backups:/var/lib/muster-backups:z"
 
-# This repeats deploy/compose.yaml, which Compose cannot read before its secrets exist.
 x-node: &node
-  build: { <<: *build, target: node }
+  image: &image "${MUSTER_IMAGE:-muster:latest}"
+  user: &user "${MUSTER_USER:-10001:10001}"
   depends_on:
     admin: { condition: service_completed_successfully }
   environment: { MUSTER_COMPOSE: "1", MUSTER_QUICK_START: "1" }
@@ -33,16 +28,29 @@ x-node: &node
     options: { max-size: 50m, max-file: "4" }
 
 services:
-  # Prepares the secrets and volumes before the nodes start, and exits: see deploy/admin.sh.
+  # Prepares the secrets and volumes before the nodes start, and exits. It also builds the image of all services, if that is missing.
   admin:
-    build: { <<: *build, target: admin }
+    image: *image
+    build:
+      context: .
+      args: { RUST_IMAGE: "${RUST_IMAGE:-docker.io/library/rust:1.100-bookworm}" }
+    entrypoint: [muster, container, admin]
+    command: [setup]
+    user: "0:0"
+    working_dir: /state
     hostname: admin
     init: true
-    security_opt: ["no-new-privileges:true"]
-    environment: { MUSTER_HOSTS: "${MUSTER_HOSTS:-127.0.0.1}", MUSTER_PORT_PREFIX: "${MUSTER_PORT_PREFIX:-}" }
+    healthcheck: { disable: true }
+    security_opt: ["no-new-privileges:true", "label:disable"] # SELinux would otherwise need new labels on the whole clone
+    environment:
+      HOME: /root
+      MUSTER_HOSTS: "${MUSTER_HOSTS:-127.0.0.1}"
+      MUSTER_NODE_USER: *user
+      MUSTER_PORT_PREFIX: "${MUSTER_PORT_PREFIX:-}"
+      MUSTER_STATE_NAME: "${MUSTER_STATE:-~/muster-state}"
     volumes:
-      - ./state:/state:z
-      - ./compose.yaml:/clone-owner:ro,z
+      - "${MUSTER_STATE:-~/muster-state}:/state"
+      - .:/clone # its owner gets the secrets, and version 0.7.0 kept them here
       - login:/root
       - agents:/volumes/agents
       - config-1:/volumes/node-1/config
@@ -60,7 +68,7 @@ services:
       - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}514:1514"
       - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}514:1514/udp"
       - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}515:1515"
-    volumes: ["config-1:/etc/muster:ro", "data-1:/var/lib/muster", "./state/backups:/var/lib/muster-backups:z"]
+    volumes: ["config-1:/etc/muster:ro", "data-1:/var/lib/muster", *backups]
 
   node-2:
     <<: *node
@@ -70,7 +78,7 @@ services:
       - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}524:1514"
       - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}524:1514/udp"
       - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}525:1515"
-    volumes: ["config-2:/etc/muster:ro", "data-2:/var/lib/muster", "./state/backups:/var/lib/muster-backups:z"]
+    volumes: ["config-2:/etc/muster:ro", "data-2:/var/lib/muster", *backups]
 
   node-3:
     <<: *node
@@ -80,23 +88,32 @@ services:
       - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}534:1514"
       - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}534:1514/udp"
       - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}535:1515"
-    volumes: ["config-3:/etc/muster:ro", "data-3:/var/lib/muster", "./state/backups:/var/lib/muster-backups:z"]
+    volumes: ["config-3:/etc/muster:ro", "data-3:/var/lib/muster", *backups]
 
   agents:
     <<: *node
-    build: { <<: *build, target: admin }
     profiles: [extras]
     depends_on:
       node-1: { condition: service_healthy }
       node-2: { condition: service_healthy }
       node-3: { condition: service_healthy }
-    user: "10001:10001"
-    entrypoint: [bash, -c]
-    command:
-      - >-
-        MUSTER_ENROLLMENT_PASSWORD=$$(head -n 1 enrollment-password) exec muster simulate --agents 100 --keys client.keys --tuned
-        --ar-conf --nodes node-1:1514,node-2:1514,node-3:1514 --enroll node-1:1515,node-2:1515,node-3:1515
-    volumes: ["agents:/state"]
+    working_dir: /var/lib/muster
+    command: >-
+      simulate --agents 100 --keys client.keys --enrollment-password-file enrollment-password --tuned --ar-conf
+      --nodes node-1:1514,node-2:1514,node-3:1514 --enroll node-1:1515,node-2:1515,node-3:1515
+    healthcheck: { disable: true }
+    volumes: ["agents:/var/lib/muster"]
+
+  # One address for all nodes. Each muster.toml needs balancers = ["balancer"] in [api] first.
+  balancer:
+    image: "${HAPROXY_IMAGE:-haproxy:3.0}"
+    profiles: [balancer]
+    restart: unless-stopped
+    ports:
+      - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-55}030:55000"
+      - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}544:1514"
+      - "${MUSTER_BIND:-127.0.0.1}:${MUSTER_PORT_PREFIX:-1}545:1515"
+    volumes: ["./deploy/haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro,z"]
 
 volumes:
   agents:

@@ -115,7 +115,7 @@ export function LoginPage(): JSX.Element {
                 <h1>Log in to your cluster</h1>
                 <LoginForm />
                 {isQuickStart()
-                    ? <p class="quiet">Log in as <code>wazuh</code>, with the password in <code>state/secrets/password</code>.</p>
+                    ? <p class="quiet">Log in as <code>wazuh</code>, with the password in <code>~/muster-state/secrets/password</code>.</p>
                     : <p class="quiet">Use your API username and password.</p>}
             </div>
         </main>

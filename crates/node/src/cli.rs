@@ -159,7 +159,7 @@ pub(crate) enum Command {
     /// Creates, joins or leaves a cluster on this host.
     #[command(subcommand)]
     Host(HostCommand),
-    /// Runs a node inside a Wazuh manager container.
+    /// Sets up, backs up and restores nodes in containers.
     #[command(subcommand)]
     Container(ContainerCommand),
     /// Manages API users.

@@ -1,13 +1,16 @@
-//! `muster container`: runs a node inside the official image of the Wazuh manager.
+//! `muster container`: operates the nodes of a Compose project, and runs a node inside the official image of the Wazuh manager.
 //!
-//! The image replaces `ossec.conf` at each start, and only some folders of the manager are volumes. So the setup lasts as
+//! That image replaces `ossec.conf` at each start, and only some folders of the manager are volumes. So the setup lasts as
 //! long as the container runs: each start derives it from the unchanged files, and each stop undoes it.
 //! `container/entrypoint.sh` connects these commands to the init system of the image.
 
+mod admin;
 #[expect(clippy::disallowed_methods, reason = "it runs in muster's own image, without a manager")]
 mod compose_settings;
 #[expect(clippy::disallowed_methods, reason = "it runs in muster's own image, without a manager")]
 mod copy_files;
+#[expect(clippy::disallowed_methods, reason = "it runs in muster's own image, without a manager")]
+mod file_tree;
 mod import;
 #[expect(clippy::disallowed_methods, reason = "it runs in muster's own image, without a manager")]
 mod install;
@@ -15,9 +18,14 @@ mod layout;
 mod node_files;
 mod node_process;
 mod pod_restore;
+#[expect(clippy::disallowed_methods, reason = "it runs in muster's own image, without a manager")]
+mod project;
+#[expect(clippy::disallowed_methods, reason = "it runs in muster's own image, without a manager")]
+mod secrets;
 mod setup;
 mod supervisor;
 
+use std::ffi::OsString;
 use std::path::PathBuf;
 
 use anyhow::{Context, bail};
@@ -28,7 +36,7 @@ use crate::config::Config;
 use crate::failure::{Exit, Failure};
 use crate::health::local_state;
 use crate::serve::signals;
-use compose_settings::{ConfigureArgs, SettingArgs};
+use admin::ProjectCommand;
 use copy_files::CopyFilesArgs;
 use layout::Layout;
 use supervisor::RunArgs;
@@ -36,6 +44,17 @@ use supervisor::RunArgs;
 /// Commands for containers.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ContainerCommand {
+    #[command(flatten)]
+    Project(ProjectCommand),
+    /// Runs setup, backup, restore, replace, add or rejoin, or any other muster command as the user wazuh.
+    ///
+    /// This is the entrypoint of the Compose service `admin`. Paths are relative to the directory with the secrets and
+    /// backups. See docs/operations/compose.md.
+    Admin {
+        /// The command and its arguments, such as `restore --help` or `cluster status`.
+        #[arg(value_name = "COMMAND", required = true, trailing_var_arg = true, allow_hyphen_values = true)]
+        words: Vec<OsString>,
+    },
     /// Copies muster and its libraries into a volume, and adds an entrypoint for the Wazuh manager image.
     Install {
         /// Directory of the volume. Containers that use the volume get the new binary at their next start.
@@ -56,25 +75,19 @@ pub(crate) enum ContainerCommand {
     CopyFiles(CopyFilesArgs),
     /// Holds a pod of the Helm chart back until `muster container restore` has run in one of the pods.
     AwaitRestore(pod_restore::PodArgs),
-    /// Prints a setting of a muster.toml, for the scripts of the Compose deployments.
-    #[command(hide = true)]
-    Setting(SettingArgs),
-    /// Changes a muster.toml, for the scripts of the Compose deployments.
-    #[command(hide = true)]
-    Configure(ConfigureArgs),
 }
 
 /// Runs a command.
 pub(crate) async fn run(command: &ContainerCommand) -> Result<(), Failure> {
     let result = match command {
+        ContainerCommand::Project(command) => return admin::run(command).await,
+        ContainerCommand::Admin { words } => return admin::run_any(words).await,
         ContainerCommand::Install { directory } => install::run(directory),
         ContainerCommand::Run(args) => supervisor::run(args, &signals::watch(false)?).await,
         ContainerCommand::Undo(layout) => setup::undo(layout),
         ContainerCommand::Health(layout) => health(layout).await,
         ContainerCommand::CopyFiles(args) => copy_files::run(args).await,
         ContainerCommand::AwaitRestore(args) => return pod_restore::wait(args).await,
-        ContainerCommand::Setting(args) => compose_settings::print(args),
-        ContainerCommand::Configure(args) => compose_settings::configure(args),
     };
     result.map_err(|error| Failure::new(Exit::Other, error))
 }

@@ -1,8 +1,9 @@
-//! The cluster of `deploy/compose.yaml`, with its own image, names, address and secrets.
+//! The cluster of `compose.yaml`, with its own image, names, address and secrets.
 
 use std::ffi::OsStr;
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -16,11 +17,8 @@ use crate::cluster::nodes;
 use crate::cluster::nodes::Nodes;
 use crate::deployment::docker;
 use crate::faults::test_network::Host;
-use crate::machine::commands::{ROOT, clean_up, run, text};
+use crate::machine::commands::{ROOT, clean_up, run};
 use crate::until;
-
-/// Files of `deploy/` that the cluster needs.
-const FILES: [&str; 3] = ["compose.yaml", "haproxy.cfg", "secrets.sh"];
 
 /// Timeout for the start of a node, also on a loaded machine.
 const START: Duration = Duration::from_secs(90);
@@ -39,8 +37,8 @@ pub struct Containers {
 }
 
 impl Containers {
-    /// Builds the image with this program, and checks that no container starts without secrets. Then creates the
-    /// secrets, starts the nodes with this `api.request_timeout`, and waits until all are ready.
+    /// Builds the image with this program, creates the secrets, starts the nodes with this `api.request_timeout`, and
+    /// waits until all are ready.
     ///
     /// # Panics
     /// If Docker is missing, or if a node is not ready within 90 s.
@@ -54,7 +52,7 @@ impl Containers {
             image: format!("{name}:first"),
             name,
             program: fs::canonicalize(program).expect("the program exists"),
-            // The range 127.0.0.0/8 is loopback. A random address in it has the ports of `deploy/compose.yaml` free.
+            // The range 127.0.0.0/8 is loopback. A random address in it has the ports of `compose.yaml` free.
             address: Ipv4Addr::new(127, random.random_range(1..255), random.random(), random.random_range(1..255)),
             compose,
             clients: Vec::new(),
@@ -72,21 +70,13 @@ impl Containers {
     fn prepare(&mut self, request_timeout: Duration) {
         let directory = self.directory.path();
         docker::build_image(&self.image, &self.program);
-        for file in FILES {
-            fs::copy(Path::new(ROOT).join("deploy").join(file), directory.join(file)).expect("the file can be copied");
-        }
-        let refused = self.composing(["up", "--detach"]).output().expect("Docker Compose runs");
-        let message = text(&refused);
-        assert!(
-            !refused.status.success() && message.contains("run deploy/secrets.sh first"),
-            "unexpected output without secrets: {message}"
-        );
+        fs::copy(Path::new(ROOT).join("compose.yaml"), directory.join("compose.yaml")).expect("the file can be copied");
         fs::create_dir(directory.join("secrets")).expect("the directory is accessible");
         // Both users have the same password, because clients of the tests switch between them.
         for file in ["password", "wazuh-wui-password"] {
             fs::write(directory.join("secrets").join(file), PASSWORD).expect("the file is accessible");
         }
-        run(self.command("./secrets.sh").arg(self.address.to_string()));
+        self.admin(&["setup"]);
         for number in 0..3 {
             // Tests send more requests than the default rate limit allows.
             let config = directory.join("secrets").join(service(number)).join("muster.toml");
@@ -168,37 +158,20 @@ impl Containers {
         assert_eq!(self.inspect(number, "{{.Config.Image}}"), self.image);
     }
 
-    /// Replaces a node whose disk is lost by a node with another id, as in `docs/operations/runbook.md`.
+    /// Replaces a node by one with another id, as in `docs/operations/compose.md`.
     ///
     /// # Panics
-    /// If the cluster refuses the new node, or cannot reach it within 90 s.
-    pub async fn replace(&self, number: usize, old: u64, new: u64) {
-        let (service, [old, new]) = (service(number), [old, new].map(|id| id.to_string()));
-        let cluster = |arguments: &[&str]| {
-            let mut command = self.command(self.program.as_os_str());
-            command.arg("cluster").args(arguments);
-            command.args(["--api", &format!("https://{}", self.port((number + 1) % 3, 55_000))]);
-            command.args(["--ca", "secrets/server.pem", "--password-file", "secrets/password"]);
-            command
-        };
-        self.compose(["rm", "--stop", "--force", &service]);
-        run(&mut cluster(&["remove", "--node", &old, "--discard-events", "--yes"]));
-        run(Command::new("docker").args(["volume", "rm"]).arg(format!("{}_{service}", self.name)));
-        run(self.command("./secrets.sh").env("REPLACE", &old).env("WITH", &new));
+    /// If the cluster refuses the new node, or cannot reach it.
+    pub fn replace(&self, number: usize) {
+        let service = service(number);
+        self.compose(["stop", &service]);
+        self.admin(&["replace", &service]);
         self.compose(["up", "--detach", &service]);
-        let mut adding = cluster(&["add", "--node", &new, "--peer-address", &format!("{service}:1516")]);
-        // Compose returns before the node listens, and a node that waits to be added has no API to probe.
-        until("the cluster reaches the new node", START, async || {
-            let output = adding.output().expect("the program runs");
-            let message = text(&output);
-            if output.status.success() {
-                return Ok(());
-            }
-            assert!(message.contains("is not reachable at"), "{adding:?}: {message}");
-            Err(message)
-        })
-        .await;
-        run(&mut cluster(&["promote", "--node", &new]));
+        self.admin(&["add", &service]);
+    }
+
+    fn admin(&self, arguments: &[&str]) {
+        self.compose(["run", "--rm", "-T", "admin"].iter().chain(arguments));
     }
 
     /// Returns the health status that the Docker engine reports for a node.
@@ -235,7 +208,11 @@ impl Containers {
     pub fn command(&self, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new(program);
         command.current_dir(&self.directory).env("COMPOSE_PROJECT_NAME", &self.name).env("MUSTER_IMAGE", &self.image);
-        command.env("MUSTER_BIND", self.address.to_string());
+        command.envs(["MUSTER_BIND", "MUSTER_HOSTS"].map(|name| (name, self.address.to_string())));
+        // The backups then belong to the user who deletes the directory.
+        let owner = fs::metadata(&self.directory).expect("the directory exists");
+        command.env("MUSTER_STATE", self.directory.path());
+        command.envs((owner.uid() != 0).then(|| ("MUSTER_USER", format!("{}:{}", owner.uid(), owner.gid()))));
         command
     }
 }

@@ -9,7 +9,7 @@ use clap::{Arg, Command};
 use crate::workspace::{files, root, rust_files};
 
 /// Commands for which JSON has no meaning, with the reason.
-const WITHOUT_JSON: [(&str, &str); 16] = [
+const WITHOUT_JSON: [(&str, &str); 21] = [
     ("serve", "it runs until it is stopped, and its configuration selects the format of its log"),
     ("dev", "it runs until it is stopped"),
     ("completion", "it prints a script for a shell"),
@@ -24,8 +24,13 @@ const WITHOUT_JSON: [(&str, &str); 16] = [
     ("container await-restore", "its output is the log of a container"),
     ("container copy-files", "its output is the log of a container"),
     ("container health", "probes read its exit code, and `muster manager check` has the details"),
-    ("container setting", "only the scripts of the Compose deployments run it"),
-    ("container configure", "it prints nothing"),
+    ("container setup", "its output is the log of a container"),
+    ("container admin", "it runs another command"),
+    ("container backup", "`muster snapshot save` is the form for scripts"),
+    ("container restore", "`muster snapshot restore` is the form for scripts"),
+    ("container replace", "it prints the next steps for a person"),
+    ("container add", "`muster cluster add` is the form for scripts"),
+    ("container rejoin", "it prints only a note for a person"),
 ];
 
 /// Operations of the console that no command needs, with the reason.

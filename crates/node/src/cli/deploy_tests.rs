@@ -13,8 +13,6 @@ use crate::health::HealthArgs;
 
 const MANUAL_SETUP: &str = include_str!("../../../../docs/reference/manual-setup.md");
 const AGENT: &str = include_str!("../../../../deploy/agent-ossec.conf");
-const SECRETS: &str = include_str!("../../../../deploy/secrets.sh");
-const COMPOSE: &str = include_str!("../../../../deploy/compose.yaml");
 const CHART: &str = include_str!("../../../../deploy/helm/muster/templates/nodes.yaml");
 const UNIT: &str = include_str!("../../../../deploy/packages/muster.service");
 const ROTATION: &str = include_str!("../../../../deploy/packages/muster.logrotate");
@@ -43,21 +41,6 @@ fn first_manager_host_starts_alone_without_enrollment() {
     let config = config_of_moved_master();
     assert!(config.cluster.members.len() == 1 && config.enrollment.listen.ip().is_loopback());
     assert_eq!(config.api_tls().unwrap().key, Path::new("/etc/muster/server.key"));
-}
-
-#[test]
-fn container_config_is_valid_and_allows_a_graceful_stop() {
-    let (_, text) = SECRETS.split_once("<<TOML\n").unwrap();
-    let (text, _) = text.split_once("\nTOML\n").unwrap();
-    let text = text
-        .replace("$node", "2")
-        .replace("$members", r#"{ id = 2, address = "node-2:1516" }"#)
-        .replace("$cluster", "muster");
-    let config = Config::parse(&text, Path::new("/etc/muster/muster.toml")).unwrap();
-    assert!(config.node.data_dir.starts_with("/var/lib/muster") && COMPOSE.contains(":/var/lib/muster\""));
-    let (_, grace) = COMPOSE.split_once("stop_grace_period: ").unwrap();
-    let grace: u64 = grace.split_once("s\n").unwrap().0.parse().unwrap();
-    assert!(config.node.stop_within < Duration::from_secs(grace));
 }
 
 #[test]
@@ -157,8 +140,7 @@ fn trap_6_6_tuned_agent_timeouts_exceed_those_of_a_node() {
 #[test]
 fn replacement_of_a_lost_volume_discards_its_events() {
     for (text, command) in [
-        (include_str!("../../../../deploy/admin.sh"), "muster cluster remove "),
-        (include_str!("../../../../docs/operations/runbook.md"), "cluster remove --node 2 --yes"),
+        (include_str!("../container/admin.rs"), r#""cluster", "remove""#),
         (include_str!("../../../../deploy/helm/muster/README.md"), "in_cluster cluster replace "),
     ] {
         let line = text.lines().find(|line| line.contains(command)).unwrap();

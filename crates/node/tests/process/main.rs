@@ -5,7 +5,6 @@ mod certificates;
 mod command_line;
 mod completion;
 mod container;
-mod container_secrets;
 mod contexts;
 mod conventions;
 mod dev;

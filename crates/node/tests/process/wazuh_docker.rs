@@ -1,6 +1,6 @@
 //! `deploy/wazuh-docker/install.sh` with changed Compose files. The tests read the merged configuration, and start no container.
 
-mod folder;
+pub(crate) mod folder;
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

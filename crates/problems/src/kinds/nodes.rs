@@ -31,7 +31,7 @@ const REPLACE: [Step; 4] = [
         "muster cluster replace --old {node} --new NEW_ID --peer-address HOST:PORT",
     ).only(Installation::BY_HAND),
     step(
-        "If the node's data is lost or outdated, check that the other nodes are healthy. Then replace the node, as \"A node is lost\" in docs/operations/runbook.md describes for your Compose file.",
+        "If the node's data is lost or outdated, check that the other nodes are healthy. Then follow \"Replace a node\" in docs/operations/compose.md.",
         "muster cluster status",
     ).only(Installation::COMPOSE),
     step(

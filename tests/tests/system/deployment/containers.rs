@@ -1,4 +1,4 @@
-//! The container deployment in `deploy/`.
+//! The nodes of `compose.yaml`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -98,8 +98,8 @@ async fn containers_serve_during_kills_upgrades_and_replacement() {
     }
     restart_all(containers.api(0), &agents).await;
 
-    for (number, (old, new)) in (1..=3).zip(4..).enumerate() {
-        containers.replace(number, old, new).await;
+    for number in 0..3 {
+        containers.replace(number);
         containers.node_ready(number).await;
     }
     restart_all(containers.api(0), &agents).await;

@@ -9,9 +9,9 @@ use std::path::PathBuf;
 use toml::{Table, Value};
 
 use super::host::Host;
-use crate::container_secrets::DOCKER;
 use crate::enrollment::{assert_closed_to_strangers, generated_password};
 use crate::program::wait_for;
+use crate::wazuh_docker::folder::DOCKER;
 
 const CONFIG: &str = "etc/muster/muster.toml";
 
@@ -36,7 +36,7 @@ enum Installer {
 }
 
 /// Name, installer, and the place of the key of the backups.
-const INSTALLERS: [(&str, Installer, &str); 9] = [
+const INSTALLERS: [(&str, Installer, &str); 8] = [
     ("host init", Installer::Command(init_alone), "etc/muster/backup.key"),
     ("host init beside a new manager", Installer::Command(init_beside_manager), "etc/muster/backup.key"),
     (
@@ -72,18 +72,11 @@ const INSTALLERS: [(&str, Installer, &str); 9] = [
     (
         "compose.yaml",
         Installer::Script(
-            r#"mkdir -p state volumes/{agents,node-{1,2,3}/{config,data}}
-            cp "$REPOSITORY/deploy/secrets.sh" .
-            sed "s|/volumes|$ROOT&|g; s|/clone-owner|$ROOT|" "$REPOSITORY/deploy/admin.sh" >admin.sh
-            (cd state && MUSTER_HOSTS=127.0.0.1 bash "$ROOT/admin.sh" setup)
+            r#"mkdir -p volumes/node-{1,2,3}/{config,data}
+            muster container setup --state state --volumes volumes --hosts 127.0.0.1
             cp -r volumes/node-1/config node"#,
         ),
         "state/backup.key",
-    ),
-    (
-        "deploy/compose.yaml",
-        Installer::Script(r#"cp "$REPOSITORY/deploy/secrets.sh" . && ./secrets.sh && cp -r secrets/node-1 node"#),
-        "secrets/backup.key",
     ),
     (
         "wazuh-docker",
@@ -92,7 +85,7 @@ const INSTALLERS: [(&str, Installer, &str); 9] = [
             "$REPOSITORY/deploy/wazuh-docker/install.sh" wazuh 127.0.0.1
             cp -r wazuh/muster/secrets/node-1 node"#,
         ),
-        "wazuh/muster/secrets/backup.key",
+        "wazuh/muster/backup.key",
     ),
     (
         "Helm",

@@ -9,10 +9,17 @@ use std::sync::LazyLock;
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::container_secrets::DOCKER;
 use crate::program::{read, run};
 
 const REPOSITORY: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
+
+/// Replacement for the commands of Docker with which `install.sh` copies the program out of its image.
+pub(crate) const DOCKER: &str = r#"#!/bin/sh
+case $1 in
+create) echo container ;;
+cp) ln -s "$PROGRAM" "$3/muster" ;;
+esac
+"#;
 
 /// Path of Compose 5. The lock keeps two test processes from installing it at the same time.
 static COMPOSE_5: LazyLock<PathBuf> = LazyLock::new(|| {

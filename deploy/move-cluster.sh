@@ -1,0 +1,46 @@
+#!/usr/bin/env bash
+# Moves a cluster that version 0.7.0 ran in deploy/ to ../compose.yaml, one node after the other. After a failure, run it again.
+# Usage: deploy/move-cluster.sh [DIRECTORY], if the former .env and secrets/ are not in deploy/. Build or load the new image first.
+set -euo pipefail
+former=$(realpath "${1:-$(dirname "$0")}")
+cd "$(dirname "$0")/.."
+[[ -d $former/secrets && ! -e state ]] || { echo "expected $former/secrets, and no other cluster in state/" >&2 && exit 64; }
+docker compose version &>/dev/null && compose=(docker compose) || compose=(docker-compose)
+
+# The former defaults come first, because the last line for a variable counts.
+host=$(sed -n 's|^console_nodes = \["https://\([^"]*\):55000".*|\1|p' "$former"/secrets/node-*/muster.toml | tail -n 1)
+settings=$(printf '%s\n' MUSTER_BIND=0.0.0.0 "MUSTER_HOSTS=${host:-$(hostname)}" && tr -d '\r' <"$former/.env" | grep '^[A-Z]' | grep -v PASSWORD)
+# shellcheck source=/dev/null
+set -a && . <(echo "$settings") && set +a
+if [ -n "${NODE:-}" ]; then
+    export COMPOSE_FILE=compose.yaml:deploy/compose.hosts.yaml COMPOSE_PROFILES=node-$NODE
+    settings+=$'\n'"COMPOSE_FILE=$COMPOSE_FILE"$'\n'"COMPOSE_PROFILES=$COMPOSE_PROFILES"
+fi
+
+# The setup takes the secrets from state/. Its container stays, because `docker cp` reaches the new volumes through it.
+admin=$COMPOSE_PROJECT_NAME-move
+trap 'rm -rf state; docker rm --force "$admin" "$admin-source" &>/dev/null' EXIT
+mkdir state && cp -a "$former/secrets" state
+"${compose[@]}" run -T --name "$admin" admin setup
+echo "$settings" >>.env
+
+move() { # former service and volume, destination
+    local volume=${COMPOSE_PROJECT_NAME}_$1 label=label=com.docker.compose
+    [ -n "$(docker volume ls --quiet --filter "name=^$volume$")" ] || return 0
+    docker ps --all --quiet --filter "$label.project=$COMPOSE_PROJECT_NAME" --filter "$label.service=$1" | xargs -r docker stop | xargs -r docker rm
+    docker create --name "$admin-source" --volume "$volume:/former:ro" "$(docker inspect --format '{{.Image}}' "$admin")"
+    docker cp "$admin-source:/former/." - | docker cp - "$admin:$2"
+    # The former volume goes before the node starts, because a node must never return to an older copy of its data.
+    sync && docker rm "$admin-source" && docker volume rm "$volume"
+} >/dev/null
+
+for node in ${COMPOSE_PROFILES:-node-1 node-2 node-3}; do
+    move "$([ -n "${NODE:-}" ] && echo node || echo "$node")" "/volumes/$node/data"
+    docker start --attach "$admin" >/dev/null
+    "${compose[@]}" up --detach --no-deps "$node"
+    until "${compose[@]}" exec -T "$node" muster health --await-agents 4m; do sleep 2; done
+done
+move backups /state/backups
+docker start --attach "$admin" >/dev/null
+rm -r "$former/secrets" "$former/.env"
+echo "The cluster has moved. From now on, run Compose in $PWD."
