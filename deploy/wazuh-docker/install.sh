@@ -214,7 +214,7 @@ write_secrets() { # hosts
 
 # .env comes last, because the next command of Compose uses it.
 write_project() {
-    [ $layout = single-node ] || [ -e muster/nginx.conf ] || cp "$here/nginx.conf" muster/
+    [ $layout = single-node ] || [ -e muster/nginx.conf ] || cp "$here/../../crates/node/src/container/wazuh_docker/nginx.conf" muster/
     [ ! -e "$work/worker.yaml" ] || install -m 600 "$work/worker.yaml" muster/ # it has the indexer's password
     render "$worker_file" >$ours
     [ -e "$work/worker.yaml" ] || rm -f muster/worker.yaml
