@@ -24,6 +24,8 @@ mod project;
 mod secrets;
 mod setup;
 mod supervisor;
+#[expect(clippy::disallowed_methods, reason = "it runs on the host, in a folder of the operator")]
+mod wazuh_docker;
 
 use std::ffi::OsString;
 use std::path::PathBuf;
@@ -40,6 +42,7 @@ use admin::ProjectCommand;
 use copy_files::CopyFilesArgs;
 use layout::Layout;
 use supervisor::RunArgs;
+use wazuh_docker::WazuhDockerArgs;
 
 /// Commands for containers.
 #[derive(Debug, Subcommand)]
@@ -55,6 +58,12 @@ pub(crate) enum ContainerCommand {
         #[arg(value_name = "COMMAND", required = true, trailing_var_arg = true, allow_hyphen_values = true)]
         words: Vec<OsString>,
     },
+    /// Adds muster to the Compose files of wazuh-docker 4.14, or updates them. It starts and stops nothing.
+    ///
+    /// Run it on the host, or let deploy/wazuh-docker/install.sh run it from the image. It writes DIRECTORY/muster, and
+    /// COMPOSE_FILE and MUSTER_IMAGE in DIRECTORY/.env. The first run also replaces the published API password of
+    /// wazuh-docker. See docs/operations/containers.md.
+    WazuhDocker(WazuhDockerArgs),
     /// Copies muster and its libraries into a volume, and adds an entrypoint for the Wazuh manager image.
     Install {
         /// Directory of the volume. Containers that use the volume get the new binary at their next start.
@@ -82,6 +91,7 @@ pub(crate) async fn run(command: &ContainerCommand) -> Result<(), Failure> {
     let result = match command {
         ContainerCommand::Project(command) => return admin::run(command).await,
         ContainerCommand::Admin { words } => return admin::run_any(words).await,
+        ContainerCommand::WazuhDocker(args) => return wazuh_docker::run(args),
         ContainerCommand::Install { directory } => install::run(directory),
         ContainerCommand::Run(args) => supervisor::run(args, &signals::watch(false)?).await,
         ContainerCommand::Undo(layout) => setup::undo(layout),

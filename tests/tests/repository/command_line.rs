@@ -9,7 +9,7 @@ use clap::{Arg, Command};
 use crate::workspace::{files, root, rust_files};
 
 /// Commands for which JSON has no meaning, with the reason.
-const WITHOUT_JSON: [(&str, &str); 21] = [
+const WITHOUT_JSON: [(&str, &str); 22] = [
     ("serve", "it runs until it is stopped, and its configuration selects the format of its log"),
     ("dev", "it runs until it is stopped"),
     ("completion", "it prints a script for a shell"),
@@ -25,6 +25,7 @@ const WITHOUT_JSON: [(&str, &str); 21] = [
     ("container copy-files", "its output is the log of a container"),
     ("container health", "probes read its exit code, and `muster manager check` has the details"),
     ("container setup", "its output is the log of a container"),
+    ("container wazuh-docker", "it prints the next steps for a person"),
     ("container admin", "it runs another command"),
     ("container backup", "`muster snapshot save` is the form for scripts"),
     ("container restore", "`muster snapshot restore` is the form for scripts"),

@@ -42,15 +42,25 @@ fn source_of<'a>(service: &'a Value, target: &str) -> &'a str {
 #[ignore = "slow, needs docker-compose and micromamba"]
 fn multi_node_keeps_its_project_names_and_enrollment() {
     let (main, conf) = (case("multi-node.yml"), "<node_name>first</node_name>\r\n");
-    let files = [(MAIN, &*main), (OVERRIDE, NO_CHANGE), (".env", "COMPOSE_PROJECT_NAME=siem"), ("m.conf", conf)];
+    let files = [
+        (MAIN, &*main),
+        (OVERRIDE, NO_CHANGE),
+        (".env", "COMPOSE_PROJECT_NAME=siem"),
+        ("m.conf", conf),
+        ("w.conf", "<node_name>second</node_name>"),
+    ];
     for folder in Folder::for_each_compose(&files) {
         assert_eq!(folder.install(), "");
         let (variables, config) = (folder.read(".env"), folder.node_config(1));
         let files = format!("COMPOSE_FILE={MAIN}:{OVERRIDE}:muster/compose.yaml");
         assert_eq!(variables, format!("COMPOSE_PROJECT_NAME=siem\n{files}\nMUSTER_IMAGE=muster:latest\n"));
         assert!(config.contains("name = \"first\"") && config.contains("[\"a.example:1514\"]"), "{config}");
-        assert!(config.contains("[enrollment]\nbalancers = [\"nginx\"]\n\n[channel]\nbalancers = [\"nginx\"]\n"));
-        assert!(folder.node_config(3).contains("{ id = 3, address = \"node-3:1516\" }"));
+        let table: toml::Table = config.parse().expect("TOML");
+        for section in ["enrollment", "channel"] {
+            assert_eq!(table[section].as_table(), Some(&toml::toml! { balancers = ["nginx"] }), "{config}");
+        }
+        let third = folder.node_config(3);
+        assert!(third.contains("name = \"node-3\"") && third.contains("\"node-3:1516\""), "{third}");
 
         // The third manager follows the worker without another run of the script.
         folder.write(MAIN, &main.replace("4.14.7", "4.14.8"));
@@ -58,16 +68,18 @@ fn multi_node_keeps_its_project_names_and_enrollment() {
         assert_eq!(third["image"], "wazuh/wazuh-manager:4.14.8");
         assert_eq!(source_of(third, "/var/ossec/etc"), "third-etc");
         assert_eq!(published(third), ["0.0.0.0:55020"]);
+        assert!(source_of(third, "/var/lib/muster-backups").ends_with("/muster/backups"));
     }
 }
 
 #[test]
-#[ignore = "release check, needs docker-compose and micromamba"]
-fn installation_of_a_release_can_run_the_script_again() {
-    for folder in Folder::for_each_compose(&[(MAIN, &case("multi-node.yml"))]) {
+#[ignore = "slow, needs docker-compose and micromamba"]
+fn installation_of_a_release_keeps_its_secrets_and_backups() {
+    let backups = "services: { wazuh.master: { volumes: ['own:/var/lib/muster-backups'] } }\nvolumes: { own: {} }";
+    for folder in Folder::for_each_compose(&[(MAIN, &case("multi-node.yml")), (OVERRIDE, backups)]) {
         folder.install();
         folder.write("muster/compose.yaml", &case("muster-0.5.yml"));
-        fs::remove_file(folder.path("muster/secrets/nodes")).expect("a file");
+        folder.write("muster/secrets.sh", "# of the release");
         folder.write("muster/nginx.conf", "# edited");
         folder.write("later.yml", "services: { wazuh.third: { ports: ['127.0.0.1:1516:1516'] } }");
         folder.write(".env", &folder.read(".env").replace("compose.yaml", "compose.yaml:later.yml"));
@@ -76,11 +88,16 @@ fn installation_of_a_release_can_run_the_script_again() {
         let before = state();
         assert_eq!(folder.install(), "");
         let mut after = state();
-        // Each node gets a volume for its backups, and nothing else changes.
+        assert!(!folder.path("muster/secrets.sh").exists());
+
+        // The service admin and the folder for backups are new, and nothing else changes.
+        let admin = after.0.as_object_mut().expect("services").remove("admin").expect("the service");
+        assert_eq!(source_of(&admin, "/state/backups"), "own");
+        assert_eq!(source_of(&admin, "/volumes/node-3/data"), "muster-node-3");
         for node in NODES {
+            after.0[node]["depends_on"].as_object_mut().expect("services").remove("admin").expect("the service");
             let volumes = after.0[node]["volumes"].as_array_mut().expect("volumes");
-            let backups = volumes.iter().position(|volume| volume.to_string().contains("/var/lib/muster-backups"));
-            volumes.remove(backups.expect("a volume for backups"));
+            volumes.retain(|volume| !volume["source"].as_str().is_some_and(|path| path.ends_with("/muster/backups")));
         }
         assert_eq!(after, before);
     }
@@ -96,6 +113,7 @@ fn nodes_have_their_names_in_the_network_of_nginx() {
         for (service, name) in NODES.into_iter().zip(["node-1", "node-2", "node-3"]) {
             assert_eq!(services[service]["networks"], json!({ "siem": { "aliases": [name] } }));
         }
+        assert!(services["admin"]["networks"].get("siem").is_some(), "{}", services["admin"]);
     }
 }
 
@@ -215,7 +233,10 @@ services:
 fn second_worker_gets_a_warning() {
     for folder in Folder::for_each_compose(&[(MAIN, &case("second-worker.yml"))]) {
         let warnings = folder.install();
-        assert!(warnings.starts_with("warning: wazuh.worker2 ") && warnings.contains("remove it"), "{warnings}");
+        assert!(
+            warnings.starts_with("muster: warning: wazuh.worker2 ") && warnings.contains("remove it"),
+            "{warnings}"
+        );
         assert_eq!(warnings.lines().count(), 1, "{warnings}");
     }
 }
@@ -270,7 +291,7 @@ fn single_node_gets_one_node_and_can_return() {
         assert_eq!(folder.install(), "");
         let services = folder.services();
         let names: Vec<_> = services.as_object().expect("services").keys().collect();
-        assert_eq!(names, ["muster-program", "wazuh.dashboard", "wazuh.manager"]);
+        assert_eq!(names, ["admin", "muster-program", "wazuh.dashboard", "wazuh.manager"]);
         let manager = &services["wazuh.manager"];
         assert_eq!(manager["entrypoint"], json!(["/opt/muster/entrypoint", "--import-from", "1"]));
         assert_eq!(published(manager), published(&before["wazuh.manager"]));
@@ -283,9 +304,8 @@ fn single_node_gets_one_node_and_can_return() {
         assert!(table["cluster"].get("name").is_none(), "the setup chooses the name: {config}");
         assert!(config.contains("name = \"node01\"") && !config.contains("balancer"), "{config}");
 
-        // The manual runs this script alone after a change of the enrollment password.
-        assert!(folder.command(folder.path("muster/secrets.sh")).output().expect("it runs").status.success());
-        assert!(folder.node_config(1) == config && !folder.path("muster/secrets/node-2").exists());
+        assert_eq!(services["admin"]["environment"]["MUSTER_SERVICES"], "wazuh.manager");
+        assert!(!folder.path("muster/secrets/node-2").exists());
 
         folder.write(".env", &folder.read(".env").replace(":muster/compose.yaml", ""));
         assert_eq!(folder.services(), before);

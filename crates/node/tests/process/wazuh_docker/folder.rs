@@ -75,7 +75,7 @@ impl Folder {
     }
 
     /// Returns a command that runs in the folder, without the caller's settings for Compose.
-    pub(super) fn command(&self, program: impl AsRef<Path>) -> Command {
+    fn command(&self, program: impl AsRef<Path>) -> Command {
         let path = format!("{}:{}", self.path("bin").display(), std::env::var("PATH").expect("a search path"));
         let mut command = Command::new(program.as_ref());
         command.current_dir(&self.0).env_clear().env("PATH", path).env("PROGRAM", env!("CARGO_BIN_EXE_muster"));
@@ -99,7 +99,7 @@ impl Folder {
     pub(super) fn refusal(&self) -> String {
         let state = || {
             let files = [".env", "muster/compose.yaml"].map(|name| fs::read(self.path(name)).ok());
-            (files, self.path("muster").exists())
+            (files, fs::read_dir(&self.0).expect("a directory").count())
         };
         let (before, output) = (state(), self.run_script());
         assert_eq!(output.status.code(), Some(64), "{output:?}");
