@@ -28,4 +28,4 @@ pub use home::Home;
 pub use local_edits::LocalEdits;
 pub use manager::{Manager, ManagerConfig};
 pub use metrics::sample_metrics;
-pub use mirror::ignored_edits;
+pub use mirror::{ApiAccess, ApiObject, ApiRole, ApiUser, ignored_edits};

@@ -1,5 +1,5 @@
 //! Keeps the agents and groups of the manager equal to those of the cluster: `client.keys`, the group folders and
-//! `global.db`.
+//! `global.db`. It also leaves the cluster's users and permissions for the way back to Wazuh.
 //!
 //! It stores nothing of its own. It reads what the manager has, and repairs the difference: at once for agents that
 //! changed, and for all agents at intervals and after each restart of wazuh-db. It deletes only what the cluster has
@@ -8,6 +8,7 @@
 //! Without a quorum, the rows also get the agents that connect to this node. The analysis daemon needs their version for
 //! an active response, and their status for the location `all`.
 
+mod api_access;
 mod client_keys;
 mod group_folders;
 mod labels;
@@ -25,6 +26,7 @@ use prometheus_client::registry::Registry;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until};
 
+pub use self::api_access::{ApiAccess, ApiObject, ApiRole, ApiUser};
 use self::client_keys::ClientKeys;
 pub use self::group_folders::ignored_edits;
 use self::rows::{Priority, Rows};
@@ -54,6 +56,8 @@ pub(crate) struct Mirror {
     control: Arc<Control>,
     uncommitted: watch::Receiver<UncommittedSessions>,
     keys: ClientKeys,
+    /// Whether the file with the users and permissions is current.
+    has_written_access: bool,
     next_files_check: Instant,
     rows: Rows,
 }
@@ -72,6 +76,7 @@ impl Mirror {
             keys: ClientKeys::new(home.client_keys()),
             rows: Rows::new(home.database_socket(), replica.node_id(), disconnection_time, health.clone(), registry),
             control: Arc::new(Control::at_first_level()),
+            has_written_access: false,
             next_files_check: Instant::now(),
             home,
             replica,
@@ -148,11 +153,19 @@ impl Mirror {
         if is_due {
             self.next_files_check = Instant::now() + FILES_INTERVAL;
         }
-        if has_new_keys || is_due {
+        let has_new_access = api_access::has_changed(&before, control);
+        if has_new_keys || has_new_access || is_due {
+            let is_current = self.has_written_access && !has_new_access;
+            let access = if is_current { Ok(()) } else { ApiAccess::write(&self.home, control) };
+            self.has_written_access = access.is_ok();
+            let access = access.map_err(|error| {
+                let path = ApiAccess::path(&self.home);
+                format!("Cannot write {}: {error}. A return to Wazuh would use outdated API users.", path.display())
+            });
             for agent in self.keys.removed_by_others(control) {
                 self.health.edits().note(UndoneEdit::Removal(agent));
             }
-            self.health.report(Interface::Keys, self.keys.repair(control, has_new_keys));
+            self.health.report(Interface::Keys, self.keys.repair(control, has_new_keys).and(access));
         }
         if has_new_groups || is_due {
             // Groups of agents that are not imported yet are not in the cluster either.

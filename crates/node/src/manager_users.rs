@@ -148,6 +148,15 @@ impl ManagerUsers {
         Ok(())
     }
 
+    /// Lets `work` change the database.
+    ///
+    /// # Errors
+    /// Fails if the database cannot be written.
+    pub(crate) fn change(&self, work: &(dyn Fn(&Connection) -> rusqlite::Result<()> + Sync)) -> anyhow::Result<()> {
+        self.open(OpenFlags::SQLITE_OPEN_READ_WRITE, work)
+            .with_context(|| format!("cannot write {}", self.path.display()))
+    }
+
     /// Opens the database as the user of the manager. That user can replace it and its journal, so root must not open them.
     fn open<T: Send>(
         &self,

@@ -17,6 +17,7 @@
 //! An invalid rule never matches. This holds for the whole rule, even if the invalid part is below `NOT` or `OR`.
 
 mod field_match;
+mod for_wazuh;
 mod pattern;
 mod wazuh_comparison;
 
@@ -26,6 +27,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Map, Value};
 
 use field_match::{Fields, Lists};
+pub use for_wazuh::for_wazuh;
 use pattern::Text;
 pub use pattern::{EvaluationBudget, Unusable};
 pub use wazuh_comparison::{Difference, WazuhComparison};

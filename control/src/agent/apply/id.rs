@@ -2,6 +2,7 @@
 
 use crate::base::{AgentId, AgentName, FeatureLevel, Refusal};
 use crate::control::Control;
+use crate::security::FileKind;
 
 impl Control {
     /// Checks whether a new agent can get this id.
@@ -36,6 +37,11 @@ impl Control {
     /// expected, even if it contained no agents.
     pub fn can_be_imported(&self, id: AgentId) -> bool {
         self.imported_at.is_none() && self.check_id_is_free(id).is_ok()
+    }
+
+    /// Returns whether the cluster has got agents or rules from a manager. Early releases recorded only the latter.
+    pub fn has_imported(&self) -> bool {
+        self.imported_at.is_some() || self.ruleset().files().is_taken_over(FileKind::Rules)
     }
 
     /// Returns the id for the next agent that requests none. It is `None` if all ids are used.

@@ -69,7 +69,7 @@ pub(super) fn undo(layout: &Layout) -> anyhow::Result<()> {
     safe_fs::remove(&layout.runtime())?;
     // The image fills new volumes only if they are empty, so they must not get the files of their predecessors.
     if layout.home().join("etc/ossec.conf").exists() && !link_record(layout)?.is_empty() {
-        let notes = steps::undo_container(&layout.config(), &layout.home(), image_login().is_some());
+        let notes = steps::undo_container(&layout.source().join(CONFIG), &layout.home(), image_login().is_some());
         show(&notes.context("cannot undo the setup of the manager")?);
         eprintln!("muster: the manager has its own configuration again");
     }

@@ -56,9 +56,6 @@ pub(super) struct Journal {
     /// The floating addresses that were ordinary addresses of this host.
     #[serde(default)]
     pub(super) taken: OwnAddresses,
-    /// Previous password hashes of the manager's API users, for the rollback of a `leave` that has replaced them.
-    #[serde(default)]
-    pub(super) retired_hashes: BTreeMap<String, String>,
 }
 
 impl Journal {

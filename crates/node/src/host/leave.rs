@@ -264,10 +264,6 @@ fn plan(
             );
         }
         notes.extend(undo_notes);
-        if state.undo() == steps::Undo::Leave {
-            notes.push("changes to API users and roles since the import do not return to Wazuh".to_owned());
-            notes.push("passwords of the manager's API that the cluster no longer has are replaced".to_owned());
-        }
         if cluster.is_some() {
             steps.push("Give the manager the current group files.".to_owned());
         } else if has_served && !state.is_rollback {

@@ -4,7 +4,6 @@ mod addresses;
 pub(super) mod first_node;
 mod joining;
 mod removal;
-mod retired_passwords;
 mod services;
 mod teardown;
 
@@ -165,7 +164,6 @@ impl<'a> Runner<'a> {
             Step::ArchiveNode => self.archive_node(),
             Step::RedoManagerSetup => {
                 progress!("Setting up the manager");
-                self.restore_passwords()?;
                 steps::redo_manager(&config, &self.home()?, &self.undone_files)
             }
             Step::DiscardExport => self.discard_export(),

@@ -14,11 +14,14 @@ use crate::config::{Config, UpstreamPassword, UpstreamSource};
 use crate::manager_users::ManagerUsers;
 
 /// User that every manager has, with all permissions. Its first password is its name.
-const USER: &str = "wazuh-wui";
+pub(super) const USER: &str = "wazuh-wui";
+
+/// Name of the file with the password of this user, beside the configuration of the node.
+pub(super) const PASSWORD_FILE: &str = "manager-api.password";
 
 /// Returns the file with the password of this user, beside the configuration of the node.
 pub(super) fn password_path(host: &Host) -> PathBuf {
-    host.path.with_file_name("manager-api.password")
+    host.path.with_file_name(PASSWORD_FILE)
 }
 
 /// Returns the port of `upstream.url` if that is on this host.

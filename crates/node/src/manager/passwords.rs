@@ -1,19 +1,23 @@
 //! Replaces the default passwords of the manager's own API, and hands the new ones to the operator on the way back to Wazuh.
+//!
+//! The way back also replaces each password that the cluster is not known to accept. Wazuh cannot check the cluster's hashes.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use muster_cli::input::Secret;
-use muster_manager::Home;
 use muster_manager::check::Finding;
 use muster_manager::setup::{Account, Plan, safe_fs};
+use muster_manager::{ApiAccess, Home};
 use muster_wazuh::password_hash::{
-    PUBLISHED_PASSWORD, default_passwords, hash_for_manager, hash_for_setup, is_from_setup,
+    ImportedHash, PUBLISHED_PASSWORD, default_passwords, hash_for_manager, hash_for_setup, is_from_setup,
+    is_same_password,
 };
 
 use super::host::Host;
-use super::manager_api::upstream_port;
-use super::safe_input;
+use super::manager_api::{self, upstream_port};
+use super::{permissions, safe_input};
 use crate::config::{Config, UpstreamPassword};
 use crate::manager_users::{FIRST_USERS, ManagerUsers};
 use crate::password_generator;
@@ -27,6 +31,88 @@ pub(crate) enum Undo {
     Leave,
     /// A container stops. It may return to Wazuh, or start again and repeat an import, which must skip these passwords.
     Stop,
+    /// Like `Stop`, but the image sets the passwords of the first users at each start.
+    StopWithImageLogin,
+}
+
+/// The login of the node at its manager.
+struct NodeLogin {
+    user: String,
+    /// `None` if it is unreadable.
+    password: Option<Secret>,
+}
+
+impl NodeLogin {
+    /// Reads the login from the node's configuration file, which may be missing or lack `[upstream]`.
+    fn read(config: &Path) -> Self {
+        let upstream = Config::load(config).ok().and_then(|config| config.upstream);
+        let default_file = UpstreamPassword::InFile(config.with_file_name(manager_api::PASSWORD_FILE));
+        let (user, source) = upstream.map_or((manager_api::USER.to_owned(), default_file), |it| (it.user, it.password));
+        let password = match source {
+            UpstreamPassword::Inline(password) => Some(password),
+            UpstreamPassword::InFile(path) => safe_input::password(&path).ok(),
+        };
+        Self { user, password }
+    }
+
+    /// Returns the node's password, if the manager accepts it for this user, and so does the cluster if it is known.
+    fn password_of(&self, user: &str, users: &ManagerUsers, access: Option<&ApiAccess>) -> Option<Secret> {
+        let is_in_cluster = |access: &ApiAccess, password: &Secret| {
+            access.user(user).is_some_and(|user| muster_http::is_password(password.reveal(), &user.password_hash))
+        };
+        self.password
+            .clone()
+            .filter(|it| accepts(users, user, it) && access.is_none_or(|access| is_in_cluster(access, it)))
+    }
+}
+
+/// The users and permissions that the manager gets from the cluster.
+struct ClusterUsers {
+    access: ApiAccess,
+    /// Password hash of each user, except for the first users.
+    hashes: BTreeMap<String, String>,
+    node_user: String,
+}
+
+impl ClusterUsers {
+    /// Selects the hashes, and names the users who need a new password.
+    fn new(access: ApiAccess, users: &ManagerUsers, login: NodeLogin, plan: &mut Plan) -> anyhow::Result<Self> {
+        let present = BTreeMap::from_iter(users.hashes()?);
+        let unknown = hash_for_setup(password_generator::generate().reveal());
+        let (mut hashes, mut locked) = (BTreeMap::new(), Vec::new());
+        let of_cluster = access.users.iter().map(|user| (&user.name, user.password_hash.as_str()));
+        let of_node =
+            (access.user(&login.user).is_none() && present.contains_key(&login.user)).then_some((&login.user, ""));
+        for (name, in_cluster) in of_cluster.chain(of_node).filter(|(name, _)| !FIRST_USERS.contains(&name.as_str())) {
+            let is_node = *name == login.user;
+            let kept = present.get(name).map(String::as_str).filter(|hash| {
+                is_same_password(hash, in_cluster)
+                    || (is_node && login.password_of(name, users, Some(&access)).is_some())
+            });
+            // `restore_node_login` recognizes only the unknown password.
+            let hash = kept.or_else(|| (!is_node && ImportedHash::parse(in_cluster).is_some()).then_some(in_cluster));
+            locked.extend(hash.is_none().then_some(name.as_str()));
+            hashes.insert(name.clone(), hash.unwrap_or(&unknown).to_owned());
+        }
+        plan.notes
+            .push("the manager's API gets the users, roles, policies and role mappings of the cluster".to_owned());
+        if !locked.is_empty() {
+            let names = locked.join(", ");
+            plan.notes.push(format!("Wazuh cannot read muster's passwords, so set new ones there for: {names}"));
+        }
+        Ok(Self { access, hashes, node_user: login.user })
+    }
+
+    fn write(&self, home: &Home) -> anyhow::Result<()> {
+        // The database may have users that the import has skipped.
+        let users = ManagerUsers::of(home);
+        let copy = users.path().with_added_extension("before-muster");
+        if !copy.exists() {
+            let content = safe_fs::read_as(&Account::of_manager(home)?, users.path())?;
+            safe_fs::write_private(&copy, &content.unwrap_or_default())?;
+        }
+        users.change(&|database| permissions::replace(database, &self.access, &self.hashes, &self.node_user))
+    }
 }
 
 /// New password hashes for users of the manager's API.
@@ -35,6 +121,8 @@ pub(super) struct PasswordChanges {
     hashes: Vec<(&'static str, String)>,
     /// Passwords that the operator gets in files.
     handed_over: Vec<(&'static str, Secret)>,
+    cluster_users: Option<ClusterUsers>,
+    is_undo: bool,
 }
 
 impl PasswordChanges {
@@ -68,19 +156,24 @@ impl PasswordChanges {
         Ok(Self { hashes: changes, ..Self::default() })
     }
 
-    /// Plans a password that the operator knows for each user that still has the one of the setup. The user of the node
-    /// keeps its password, because the node may return. `config` is the node's configuration file, which may be missing.
+    /// Plans the users and permissions of the cluster, unless the setup has failed. A first user gets a password that the
+    /// operator knows if it still has the one of the setup, or one that the cluster no longer accepts. `config` is the node's
+    /// configuration file, which may be missing.
     ///
     /// # Errors
-    /// Fails if the database is unreadable.
+    /// Fails if a file is unreadable.
     pub(super) fn for_undo(home: &Home, config: &Path, undo: Undo, plan: &mut Plan) -> anyhow::Result<Self> {
-        let (users, mut changes) = (ManagerUsers::of(home), Self::default());
-        let of_node = Config::load(config).ok().and_then(|config| match config.upstream?.password {
-            UpstreamPassword::Inline(password) => Some(password),
-            UpstreamPassword::InFile(path) => safe_input::password(&path).ok(),
-        });
-        for user in FIRST_USERS {
-            if !users.hash(user)?.is_some_and(|hash| is_from_setup(&hash)) {
+        let (users, login) = (ManagerUsers::of(home), NodeLogin::read(config));
+        let access = if undo == Undo::Rollback || !users.path().exists() { None } else { permissions::read(home)? };
+        let mut changes = Self { is_undo: true, ..Self::default() };
+        for user in FIRST_USERS.into_iter().filter(|_| undo != Undo::StopWithImageLogin) {
+            let Some(hash) = users.hash(user)? else { continue };
+            // Release 0.7.0 has replaced a hash without a trace at the first login, so only the password can prove it.
+            let known = || login.password_of(user, &users, access.as_ref());
+            let is_current = |access: &ApiAccess| {
+                access.user(user).is_some_and(|it| is_same_password(&hash, &it.password_hash)) || known().is_some()
+            };
+            if !is_from_setup(&hash) && access.as_ref().is_none_or(is_current) {
                 continue;
             }
             if undo == Undo::Rollback {
@@ -88,8 +181,7 @@ impl PasswordChanges {
                 changes.hashes.push((user, hash_for_manager(user)));
                 continue;
             }
-            let password = of_node.clone().filter(|password| accepts(&users, user, password));
-            let password = password.unwrap_or_else(password_generator::generate);
+            let password = known().unwrap_or_else(password_generator::generate);
             let file = handover_file(home, user);
             plan.notes.push(format!(
                 "the password of {user} of the manager's API will be in {}: give it to its clients, such as the dashboard",
@@ -98,6 +190,10 @@ impl PasswordChanges {
             let hash = if undo == Undo::Stop { hash_for_setup } else { hash_for_manager };
             changes.hashes.push((user, hash(password.reveal())));
             changes.handed_over.push((user, password));
+        }
+        if let Some(access) = access {
+            permissions::plan_mode(home, &access, plan)?;
+            changes.cluster_users = Some(ClusterUsers::new(access, &users, login, plan)?);
         }
         Ok(changes)
     }
@@ -117,12 +213,32 @@ impl PasswordChanges {
         for (user, password) in &self.handed_over {
             safe_fs::write_private(&handover_file(home, user), format!("{}\n", password.reveal()).as_bytes())?;
         }
-        self.hashes.iter().try_for_each(|(user, hash)| users.create().and_then(|()| users.set_hash(user, hash)))
+        self.hashes.iter().try_for_each(|(user, hash)| users.create().and_then(|()| users.set_hash(user, hash)))?;
+        self.cluster_users.iter().try_for_each(|it| it.write(home))?;
+        // From now on, the database is newer than the file.
+        if self.is_undo {
+            safe_fs::remove(&ApiAccess::path(home))?;
+        }
+        Ok(())
     }
 }
 
+/// Lets a node that returns log in at its manager again, if an undo has replaced its password.
+///
+/// # Errors
+/// Fails if the database cannot be read or written.
+pub(super) fn restore_node_login(home: &Home, config: &Path) -> anyhow::Result<()> {
+    let (users, NodeLogin { user, password }) = (ManagerUsers::of(home), NodeLogin::read(config));
+    let password = password.filter(|password| !default_passwords(&user).contains(&password.reveal()));
+    let Some(password) = password.filter(|password| !accepts(&users, &user, password)) else { return Ok(()) };
+    if users.hash(&user)?.is_some_and(|hash| is_from_setup(&hash)) || handed_over(home, &user).is_some() {
+        users.set_hash(&user, &hash_for_setup(password.reveal()))?;
+    }
+    Ok(())
+}
+
 /// Returns the file in which an undo leaves the password of a user.
-pub(crate) fn handover_file(home: &Home, user: &str) -> PathBuf {
+fn handover_file(home: &Home, user: &str) -> PathBuf {
     ManagerUsers::of(home).path().with_file_name(format!("{user}.password"))
 }
 

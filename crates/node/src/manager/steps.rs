@@ -9,10 +9,11 @@ use muster_manager::setup::{Account, DropIn, OssecConf, Plan, Record, safe_fs};
 use muster_manager::{Home, Interface};
 
 use super::host::{Host, HostArgs, identity, ports};
+use super::interruption::SentMessages;
 pub(crate) use super::manager_api::upstream_port;
 use super::notes::SetupNotes;
-use super::passwords::PasswordChanges;
 pub(crate) use super::passwords::Undo;
+use super::passwords::{PasswordChanges, restore_node_login};
 use super::planning::{self, Setup};
 pub(crate) use super::preview::text as describe;
 use crate::config::Config;
@@ -45,11 +46,14 @@ impl PlannedSetup {
 /// import is done, and its clients use other addresses.
 pub(crate) fn set_up_container(config: &Path, home: &Home) -> anyhow::Result<Vec<String>> {
     let mut host = Host::load(&HostArgs::new(config, home))?;
+    let sent = SentMessages::check(home, &host.config.node.data_dir)?;
+    restore_node_login(home, config)?;
     let mut setup = planning::plan(&mut host)?;
     setup.notes.accept("api.listen");
     setup.notes.uncertified_address = None;
     let notes = setup.notes.lines();
     PlannedSetup { host, setup }.write()?;
+    sent.save()?;
     Ok(notes)
 }
 
@@ -58,10 +62,9 @@ pub(crate) fn set_up_container(config: &Path, home: &Home) -> anyhow::Result<Vec
 pub(crate) fn undo_container(config: &Path, home: &Home, has_image_login: bool) -> anyhow::Result<Vec<String>> {
     let record = Record::read(home)?;
     let mut plan = planning::plan_undo(&record, home, config, true)?;
-    if !has_image_login {
-        // First, because the undo cannot be repeated after the record has gone.
-        PasswordChanges::for_undo(home, config, Undo::Stop, &mut plan)?.write(home)?;
-    }
+    let undo = if has_image_login { Undo::StopWithImageLogin } else { Undo::Stop };
+    // First, because the undo cannot be repeated after the record has gone.
+    PasswordChanges::for_undo(home, config, undo, &mut plan)?.write(home)?;
     record.undo(&plan)?;
     Ok(plan.notes)
 }
@@ -184,6 +187,7 @@ pub(crate) fn redo_manager(config: &Path, home: &Home, previous: &Plan) -> anyho
         plan.write(&file.path, file.before.clone().unwrap_or_default(), file.attributes)?;
     }
     plan.write_files()?;
+    restore_node_login(home, config)?;
     PlannedSetup::new(config, home)?.write()
 }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 use muster_simulator::Enroller;
 
 use crate::enrollment::{assert_closed_to_strangers, command_at, generated_password};
+use crate::manager_users::{ManagerUsers, NEW, OLD, REVOCATIONS, has_last_revocation};
 use crate::program::{Running, Single, muster, only_line, read, run, signal, wait_for};
 use crate::user::User;
 
@@ -168,6 +169,51 @@ async fn manager_without_agents_gets_a_generated_password() {
         |line: &str| command_at(&container.0, &container.path("var/ossec/api/configuration/ssl/server.crt"), line);
     let enrollment = format!("127.0.0.1:{}", container.0.port(2));
     assert_closed_to_strangers(&enrollment, &generated_password(command), command).await;
+}
+
+#[test]
+fn stop_revives_nothing_that_the_cluster_has_revoked() {
+    let container = Container::new();
+    let users = ManagerUsers::with_staff(&container.path("var/ossec"));
+    container.write(KEYS, &[key_line("001"), key_line("002")].concat());
+    container.write("etc/muster-source/manager-api.password", OLD);
+    container.write("new", NEW);
+    let supervisor = container.start();
+    let run = |line: &str| {
+        let mut command = command_at(&container.0, &container.path("var/ossec/api/configuration/ssl/server.crt"), line);
+        let output = command.env("MUSTER_PASSWORD", OLD).current_dir(container.path("")).output().expect("it runs");
+        assert!(output.status.success(), "{line}: {output:?}");
+    };
+    run("users set-password wazuh-wui --new-password-file new");
+    REVOCATIONS.into_iter().for_each(run);
+    let file = container.path("var/ossec/etc/muster-access.json");
+    wait_for("the last change", || has_last_revocation(&file).then_some(()));
+    drop(supervisor);
+    container.undo();
+    users.assert_has_revocations();
+    assert!(users.accepts("wazuh", OLD) && !users.accepts("wazuh-wui", OLD));
+
+    let _supervisor = container.start();
+    assert!(users.accepts("wazuh-wui", container.read("run/muster/manager-api.password").trim()));
+}
+
+#[test]
+fn old_volume_is_refused_after_wazuh_has_served() {
+    let (container, counter) = (Container::new(), "var/ossec/queue/rids/sender_counter");
+    container.write(counter, "3:9000:");
+    for _ in 0..2 {
+        drop(container.start());
+    }
+    container.undo();
+    container.write(counter, "4:12:0:");
+    container.write(KEYS, &key_line("008"));
+    let refused = container.output(&["run", "--import-from", "1"]);
+    assert!(only_line(&refused).contains("the node's data is outdated"));
+    assert_eq!([container.read(KEYS), container.read(OSSEC_CONF)], [key_line("008"), ORIGINAL.to_owned()]);
+
+    fs::remove_dir_all(container.path("var/lib/muster/data")).expect("a directory");
+    let (_, errors) = container.start().stop().expect("it runs");
+    assert!(errors.contains("the manager is imported"), "{errors}");
 }
 
 #[test]

@@ -16,6 +16,7 @@ mod import;
 mod json_output;
 mod manager_host;
 mod manager_setup;
+mod manager_users;
 mod manual;
 mod mock_api;
 mod old_clusters;

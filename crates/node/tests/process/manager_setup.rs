@@ -11,8 +11,10 @@ use muster_node::Pair;
 use muster_wazuh::password_hash::{PUBLISHED_PASSWORD, hash_for_manager, is_imported_password};
 use serde_json::{Value, json};
 
+use crate::manager_users::{ManagerUsers, NEW, OLD, REVOCATIONS, has_last_revocation};
 use crate::program::{Single, only_line, read, run, wait_for};
 use crate::simulate::Api;
+use crate::user::User;
 
 const KEY: &str = "c1u5terkey0000000000000000000000";
 
@@ -430,6 +432,33 @@ fn default_password_of_the_manager_is_a_problem() {
     let database = rusqlite::Connection::open(host.path(USERS)).expect("a database");
     database.execute("UPDATE users SET password = ?1", [hash_for_manager("changed")]).expect("a change");
     wait_for("the end of the problem", || (!is_problem()).then_some(()));
+}
+
+#[test]
+fn undo_revives_nothing_that_the_cluster_has_revoked() {
+    let host = Host::new();
+    let users = ManagerUsers::with_staff(&host.path(""));
+    host.write("../manager-api.password", OLD);
+    host.write("etc/client.keys", &format!("001 web-01 any {0}\n002 web-02 any {0}b\n", "a".repeat(32)));
+    host.set_up(&["--yes"]);
+    let node = host.single.start(&host.single.config("one", "[manager]\nhome = \"ossec\""));
+    host.single.serves();
+    let user = User(&host.single);
+    user.log_in();
+    user.output(&format!("import --client-keys ossec/etc/client.keys --rbac-db ossec/{USERS}"));
+    // Like a login to 0.7.0, this gives the same password a hash that has nothing in common with the manager's.
+    user.write("new", OLD);
+    user.output("users set-password wazuh-wui --new-password-file new");
+    user.write("new", NEW);
+    REVOCATIONS.iter().for_each(|line| _ = user.output(line));
+    let file = host.path("etc/muster-access.json");
+    wait_for("the last change", || has_last_revocation(&file).then_some(()));
+    drop(node);
+
+    let printed = host.set_up(&["--undo", "--yes", "--force"]);
+    users.assert_has_revocations();
+    assert!(printed.contains("new ones there for: changed\n") && !file.exists(), "{printed}");
+    assert!(users.accepts("wazuh-wui", OLD) && !users.accepts("wazuh", OLD));
 }
 
 #[test]

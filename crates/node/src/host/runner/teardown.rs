@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail, ensure};
 use muster_gateway::events::{EventObserver, Leftovers};
-use muster_manager::Home;
 use muster_manager::router::InventoryLeftovers;
 use muster_manager::setup::{Account, Attributes, OssecConf, safe_fs};
+use muster_manager::{ApiAccess, Home};
 
 use super::Runner;
 use crate::config::Config;
@@ -17,6 +17,7 @@ use crate::host::copied_files::CopiedFiles;
 use crate::host::machine::{self, CONFIG, MANAGER, NODE, systemctl};
 use crate::host::{address, group_files, journal, manager_files};
 use crate::manager::steps;
+use crate::manager_users::ManagerUsers;
 use crate::serve::gateways;
 use crate::serve::manager::Inventory;
 
@@ -80,8 +81,16 @@ impl Runner<'_> {
         if steps::has_setup(&home)? {
             progress!("Restoring the manager");
             let undo = self.journal.state.undo();
-            if undo == steps::Undo::Leave {
-                self.retire_passwords(&home)?;
+            // The node may have stopped before it wrote its last change. If its state is unreadable, its file is the newest.
+            // After a partial undo, Wazuh may have run, and have newer users than the node.
+            if undo == steps::Undo::Leave
+                && self.node.is_none()
+                && ManagerUsers::of(&home).path().exists()
+                && self.journal.is_manager_set_up().unwrap_or(true)
+                && let Ok(saved) = self.stored_state()
+            {
+                let control = &saved.view.control;
+                Account::of_manager(&home)?.run(|| ApiAccess::write(&home, control))??;
             }
             steps::undo_manager(&self.machine.file(CONFIG), &home, self.options.force, undo, &mut self.undone_files)?;
         }

@@ -1,13 +1,13 @@
 //! Who gets in after `muster host init`, `restore` and `leave` beside a manager.
 
 use muster_simulator::Enroller;
-use muster_wazuh::password_hash::{hash_for_setup, is_imported_password};
+use muster_wazuh::password_hash::hash_for_setup;
 
 use super::host::Host;
 use crate::enrollment::assert_closed_to_strangers;
+use crate::manager_users::ManagerUsers;
 
 const PASSWORD_FILE: &str = "etc/muster/enrollment-password";
-const USERS: &str = "var/ossec/api/configuration/security/rbac.db";
 
 fn beside_unused_manager(number: u8) -> Host {
     let host = Host::new(number).with_manager("master");
@@ -66,14 +66,9 @@ fn default_password_does_not_return_when_a_host_leaves() {
     // Only a manager with daemons creates its users, and lets the setup become complete.
     host.write("etc/muster/host.json", &host.read("etc/muster/host.json").replace("\"configured\"", "\"complete\""));
     host.systemctl("stop");
-    host.write(USERS, "");
-    let users = rusqlite::Connection::open(host.path(USERS)).expect("a database");
-    users.execute_batch("CREATE TABLE users (username, password)").expect("a table");
-    users.execute("INSERT INTO users VALUES ('wazuh', ?1)", [hash_for_setup("unknown")]).expect("a user");
+    let users = ManagerUsers::create(&host.path("var/ossec"));
+    users.execute(&format!("INSERT INTO users VALUES (1, 'wazuh', '{}', 1, 0)", hash_for_setup("unknown")));
 
     host.run("host leave -y --local");
-    let hash: String = users.query_row("SELECT password FROM users", [], |row| row.get(0)).expect("a user");
-    assert_eq!(is_imported_password(&hash, "wazuh"), Some(false), "the manager accepts wazuh:wazuh");
-    let password = host.read(&USERS.replace("rbac.db", "wazuh.password"));
-    assert_eq!(is_imported_password(&hash, password.trim()), Some(true));
+    assert!(!users.accepts("wazuh", "wazuh") && users.accepts("wazuh", &users.handed_over("wazuh")));
 }

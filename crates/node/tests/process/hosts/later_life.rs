@@ -2,10 +2,9 @@
 
 use std::fs;
 
-use muster_wazuh::password_hash::{hash_for_manager, is_imported_password};
-
 use super::host::Host;
 use super::{join, votes};
+use crate::manager_users::{ManagerUsers, NEW, OLD, REVOCATIONS};
 use crate::program::wait_for;
 
 #[test]
@@ -220,31 +219,15 @@ fn local_leave_gives_the_manager_the_current_group_files() {
 }
 
 #[test]
-fn leave_revives_no_password_that_the_cluster_has_retired() {
-    const OLD: &str = "Admin.Passw0rd";
-    let (master, folder) = (Host::new(1).with_manager("master"), "var/ossec/api/configuration/security");
-    master.write(&format!("{folder}/rbac.db"), "");
-    let database = rusqlite::Connection::open(master.path(&format!("{folder}/rbac.db"))).unwrap();
-    let (hash, default) = (hash_for_manager(OLD), hash_for_manager("wazuh-wui"));
-    let tables = format!(
-        "CREATE TABLE users (id, username, password, allow_run_as); CREATE TABLE roles (id, name);
-        CREATE TABLE policies (id, name, policy); CREATE TABLE rules (id, name, rule);
-        CREATE TABLE user_roles (id, user_id, role_id, level); CREATE TABLE roles_rules (id, role_id, rule_id);
-        CREATE TABLE roles_policies (id, role_id, policy_id, level);
-        INSERT INTO users VALUES (1, 'wazuh', '{hash}', 1), (2, 'wazuh-wui', '{default}', 1), (100, 'active', '{hash}', 0),
-            (101, 'absent', '{hash}', 0), (102, 'changed', '{hash}', 0), (103, 'removed', '{hash}', 0);"
-    );
-    database.execute_batch(&tables).unwrap();
-    let accepts = |user: &str, password: &str| {
-        let hash =
-            database.query_row("SELECT password FROM users WHERE username = ?1", [user], |row| row.get::<_, String>(0));
-        is_imported_password(&hash.unwrap(), password).unwrap()
-    };
+fn leave_revives_nothing_that_the_cluster_has_revoked() {
+    let master = Host::new(1).with_manager("master");
+    let users = ManagerUsers::with_staff(&master.path("var/ossec"));
+    master.write("etc/muster/manager-api.password", OLD);
     master.start_beside_manager("host init -y --hosts 1");
     master.run("whoami --user active"); // the login replaces the hash
-    master.write("new", "Other.Passw0rd");
-    master.run("users remove removed --yes");
-    for user in ["changed", "wazuh"] {
+    master.write("new", NEW);
+    REVOCATIONS.iter().for_each(|line| _ = master.run(line));
+    for user in ["wazuh-wui", "wazuh"] {
         master.run(&format!("users set-password {user} --new-password-file new"));
     }
     master
@@ -252,10 +235,11 @@ fn leave_revives_no_password_that_the_cluster_has_retired() {
 
     master.fault_at("start wazuh-manager", "exit 1");
     assert!(master.attempt("host leave -y --local").is_err());
-    assert!(master.is_running() && accepts("wazuh", OLD), "a rollback changes no password");
+    assert!(master.is_running() && users.accepts("wazuh-wui", OLD), "the node can log in after a rollback");
 
     master.run("host leave -y --local");
-    let users = ["active", "absent", "changed", "removed", "wazuh"];
-    assert_eq!(users.map(|user| accepts(user, OLD)), [true, true, false, false, false]);
-    assert!(accepts("wazuh", master.read(&format!("{folder}/wazuh.password")).trim()));
+    users.assert_has_revocations();
+    for user in ["wazuh", "wazuh-wui"] {
+        assert!(!users.accepts(user, OLD) && users.accepts(user, &users.handed_over(user)), "{user}");
+    }
 }
