@@ -93,7 +93,9 @@ pub(super) fn repair(
     let mut columns = identity_columns(agent, &row);
 
     let groups: Vec<&str> = agent.groups.iter().map(|group| group.as_str()).collect();
-    if !groups.is_empty() && (row.group != groups.join(",") || row.memberships != groups.len()) {
+    // An agent that waits for a group has none on purpose. Any other row keeps its groups, which an import may have left out.
+    let knows_groups = !groups.is_empty() || !agent.awaited_groups().is_empty();
+    if knows_groups && (row.group != groups.join(",") || row.memberships != groups.len()) {
         let data = [json!({ "id": id, "groups": groups })];
         requests
             .push(request("set-agent-groups", json!({ "mode": "override", "sync_status": "synced", "data": data })));
