@@ -98,6 +98,7 @@ impl Writer {
         drill: DrillCount,
     ) -> Self {
         let (pacer, checked_at) = (Pacer::new(&path), Instant::now());
+        let disk = config.alert_logs.clone().map(|directory| AlertsDisk::new(directory, &path));
         Self {
             path,
             reader,
@@ -106,7 +107,7 @@ impl Writer {
             drill,
             connection: None,
             pacer,
-            disk: config.alert_logs.clone().map(AlertsDisk::new),
+            disk,
             progress_at: checked_at,
             checked_at,
             is_blocked: false,

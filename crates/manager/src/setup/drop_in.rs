@@ -1,5 +1,6 @@
 //! The changes that make systemd and logrotate work with the packaged node as the user of the manager.
 
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use super::error::read_optional;
@@ -42,7 +43,12 @@ impl DropIn {
         let has_unit = |directory: &&str| root.join(directory).join("systemd/system/muster.service").exists();
         ["usr/lib", "lib", "etc"].into_iter().find(has_unit)?;
         let other_data = Some(data_dir.to_owned()).filter(|data_dir| *data_dir != root.join(DATA_DIR));
-        let writable: Vec<_> = [home.join("queue"), home.join("etc")].into_iter().chain(other_data).collect();
+        // The node tries the quota of the alerts with a file on their file system.
+        let device = |path: &Path| path.metadata().ok().map(|found| found.dev());
+        let other_disk =
+            Some(home.alert_logs()).filter(|logs| logs.exists() && device(logs) != device(&home.join("queue")));
+        let writable: Vec<_> =
+            [home.join("queue"), home.join("etc")].into_iter().chain(other_disk).chain(other_data).collect();
         let is_hidden = |path: &PathBuf| {
             let ends = [path.clone(), path.canonicalize().unwrap_or_default()];
             HOMES.iter().any(|homes| ends.iter().any(|end| end.starts_with(root.join(homes))))
@@ -154,6 +160,12 @@ mod tests {
         let mut privileged = drop_in(CONFIG).unwrap();
         privileged.allow_privileged_ports();
         assert!(privileged.text.ends_with("\nAmbientCapabilities=CAP_NET_BIND_SERVICE\n"), "{}", privileged.text);
+
+        fs::create_dir_all(root.join("split/queue")).unwrap();
+        fs::create_dir_all(root.join("split/logs")).unwrap();
+        std::os::unix::fs::symlink("/dev", root.join("split/logs/alerts")).unwrap(); // always another file system
+        let split = DropIn::new(&root.join(CONFIG), &Home::new(root.join("split")), Path::new("/data"), &account);
+        assert!(split.unwrap().text.contains("/split/logs/alerts /data\n"));
 
         fs::create_dir_all(root.join("home/ossec/etc")).unwrap();
         std::os::unix::fs::symlink("home/ossec", root.join("ossec")).unwrap();

@@ -78,7 +78,7 @@ impl Alerting {
                 FaultCause::AlertsDiskFull,
                 "cannot write alerts, because the manager's disk is full or read-only",
                 "the disk for logs/alerts is full or read-only",
-                "Free up space, or repair the file system",
+                "Free up space, raise the quota of the manager's user, or repair the file system",
             ),
             Some(error) => (FaultCause::AnalysisDown, "cannot reach wazuh-analysisd", &**error, "Restart the manager"),
             None if status.is_stalled => (
