@@ -113,7 +113,7 @@ pub(super) const KINDS: &[Kind] = &[
     },
     Kind {
         name: "agents_without_failover",
-        meaning: "The cluster has several managers, but some agents are configured with only one host's address, so they cannot fail over. Each node samples 16 of its agents every minute.",
+        meaning: "The cluster has several managers, but some agents are configured with only one host's address, so they cannot fail over. Each node asks all its agents after they connect.",
         severity: "warning",
         subject: Subject::Nodes,
         find: |facts| {
