@@ -82,6 +82,15 @@ impl Agents {
         self.by_name.get(name).and_then(|id| self.by_id.get(id))
     }
 
+    /// Returns the name for an agent's line in a manager's `client.keys`. Wazuh derives the Blowfish key from this name, so it
+    /// is the name in the agent's own key file, unless another agent has taken that one. Wazuh requires unique names.
+    pub fn name_in_key_file<'a>(&self, agent: &'a Agent) -> &'a AgentName {
+        let is_free = |name: &&AgentName| {
+            self.named(name).is_none() && self.renamed_from(name).next().is_some_and(|first| first.id == agent.id)
+        };
+        agent.previous_name().filter(is_free).unwrap_or(&agent.name)
+    }
+
     /// Returns the renamed agents that have this name in their own key files, in order of their ids.
     pub(crate) fn renamed_from(&self, name: &AgentName) -> impl Iterator<Item = &Arc<Agent>> {
         let with_name = self.renamed.range((name.clone(), AgentId::MANAGER)..).take_while(move |(own, _)| own == name);

@@ -59,6 +59,11 @@ impl Agent {
         self.previous_name().unwrap_or(&self.name)
     }
 
+    /// Returns whether this is the agent's name, or the name in its own key file.
+    pub fn has_name(&self, name: &str) -> bool {
+        self.name.as_str() == name || self.own_name().as_str() == name
+    }
+
     /// Returns the name in the agent's own key file, if it differs from `name`.
     pub(crate) fn previous_name(&self) -> Option<&AgentName> {
         self.enrollment.as_deref().and_then(|state| state.own_name.as_ref())

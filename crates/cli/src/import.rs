@@ -268,7 +268,8 @@ pub fn try_global_db(path: &Path) -> anyhow::Result<usize> {
     Ok(global_db::GlobalDb::read(path)?.agents.len())
 }
 
-/// The groups of agents in their order, and the agent info that rules read, by the id and name of each agent.
+/// The groups of agents in their order, and the agent info that rules read, by the id and name of each agent. A
+/// renamed agent has another name in `client.keys`, so each agent also has an entry for its id and key.
 pub type AgentGroups = BTreeMap<(AgentId, String), (Vec<GroupName>, AgentInfo)>;
 
 /// Reads the groups of all agents in a manager's `global.db`.
@@ -279,9 +280,10 @@ pub fn read_agent_groups(path: &Path) -> anyhow::Result<AgentGroups> {
     let agents = global_db::GlobalDb::read(path)?.agents.into_iter().filter_map(|(id, known)| {
         let groups = known.groups.iter().filter_map(|group| group.parse().ok()).collect();
         let report = ImportReport { ip: known.ip, os_uname: known.uname, ..(*known.report).clone() };
-        Some(((AgentId::new(id.try_into().ok()?), known.name?), (groups, report.to_info())))
+        let (id, value): (_, (Vec<GroupName>, _)) = (AgentId::new(id.try_into().ok()?), (groups, report.to_info()));
+        Some(known.name.into_iter().chain(known.key).map(move |text| ((id, text), value.clone())))
     });
-    Ok(agents.collect())
+    Ok(agents.flatten().collect())
 }
 
 /// Reads `rbac.db` of a manager like an import does, and returns the number of users to import.

@@ -180,7 +180,7 @@ impl Mirror {
 }
 
 fn has_same_key_line(one: &Agent, other: &Agent) -> bool {
-    (&one.name, &one.address, &one.key) == (&other.name, &other.address, &other.key)
+    (&one.name, one.own_name(), &one.address, &one.key) == (&other.name, other.own_name(), &other.address, &other.key)
 }
 
 fn group_names(control: &Control) -> impl Iterator<Item = &GroupName> {

@@ -131,7 +131,8 @@ pub(in crate::routes) async fn client_keys(
 fn key_file(control: &Control) -> String {
     let mut text = String::new();
     for agent in control.agents().iter() {
-        let _ = writeln!(text, "{} {} {} {}", agent.id, agent.name, agent.address, agent.key); // cannot fail
+        let name = control.agents().name_in_key_file(agent);
+        let _ = writeln!(text, "{} {name} {} {}", agent.id, agent.address, agent.key); // cannot fail
     }
     let last = control.last_agent();
     if last != AgentId::MANAGER && control.agents().get(last).is_none() {

@@ -48,14 +48,15 @@ impl Control {
         let present: BTreeSet<AgentId> = known.iter().map(|agent| agent.id).collect();
         let mut later = LaterAgents::default();
         for KnownAgent { id, name, key, address, mut groups, info } in known {
-            if self.agents.get(id).is_some_and(|agent| agent.name == name && is_new_key(agent, &key)) {
+            if self.agents.get(id).is_some_and(|agent| agent.has_name(name.as_str()) && is_new_key(agent, &key)) {
                 self.recover_key(id, key, address);
                 later.rekeyed.push(id);
                 continue;
             }
             if self.check_id_is_free(id).is_err() {
                 // A rename keeps the key, and a new key keeps the name.
-                let is_another = self.agents.get(id).is_some_and(|agent| agent.name != name && agent.key != key);
+                let is_another =
+                    self.agents.get(id).is_some_and(|agent| !agent.has_name(name.as_str()) && agent.key != key);
                 // A removed agent may have got its id back, but the manager's file may also be outdated.
                 let was_removed = self.removed_agents.name_of(id) == Some(&name);
                 later.conflicting.extend((is_another || was_removed).then_some(id));

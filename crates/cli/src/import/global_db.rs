@@ -28,6 +28,8 @@ pub(super) struct GlobalDb {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Known {
     pub(super) name: Option<String>,
+    /// The key identifies an agent that muster has renamed, whose line in `client.keys` has its earlier name.
+    pub(super) key: Option<String>,
     pub(super) registered_at: Option<u64>,
     /// `None` if the agent never connected.
     pub(super) past: Option<ImportPast>,
@@ -83,7 +85,7 @@ impl GlobalDb {
 }
 
 /// Columns of the table `agent` that are read, starting with the id. Some schema versions lack some of them.
-const COLUMNS: [&str; 22] = [
+const COLUMNS: [&str; 23] = [
     "id",
     "name",
     "date_add",
@@ -106,6 +108,7 @@ const COLUMNS: [&str; 22] = [
     "disconnection_time",
     "status_code",
     "node_name",
+    "internal_key",
 ];
 
 /// Positions in [`COLUMNS`] of the agent info that many agents share.
@@ -175,6 +178,7 @@ impl Fields<'_> {
         let text = |column| self.text(column);
         Known {
             name: text("name"),
+            key: text("internal_key"),
             registered_at: self.number("date_add"),
             past: self.past(),
             groups: text("group").map(|list| list.split(',').map(str::to_owned).collect()).unwrap_or_default(),

@@ -102,7 +102,7 @@ impl ImportPlan {
 
     fn agent(&mut self, id: AgentId, line: ClientKeyLine, known: Known) -> PlannedAgent {
         let mut known = match &known.name {
-            Some(name) if name != line.name.as_str() => {
+            Some(name) if name != line.name.as_str() && known.key != Some(line.key.to_string()) => {
                 let why = "its data in global.db is ignored";
                 self.left_out
                     .push(format!("agent {id} is {} in client.keys and {name} in global.db: {why}", line.name));
@@ -178,6 +178,14 @@ mod tests {
 
     fn set(names: &[&str]) -> BTreeSet<String> {
         names.iter().map(|name| (*name).to_owned()).collect()
+    }
+
+    #[test]
+    fn renamed_agent_keeps_its_groups_in_a_second_move() {
+        let agents = BTreeMap::from([(1, Known { key: Some("k1".to_owned()), ..known("shop", &["web"]) })]);
+        let plan =
+            ImportPlan::new(keys("001 web-01 any k1\n"), Some(GlobalDb { agents, ..GlobalDb::default() }), set(&[]));
+        assert_eq!(plan.agents[0].body().groups, ["web"]);
     }
 
     #[test]

@@ -236,7 +236,7 @@ fn kept_lines<'a>(
 /// Returns whether an agent of the manager with the same id is this agent. A rename keeps the key, and a new key keeps the
 /// name.
 pub(super) fn is_same_agent(agent: &Agent, name: &str, key: &str) -> bool {
-    agent.name.as_str() == name || agent.key.to_string() == key
+    agent.has_name(name) || agent.key.to_string() == key
 }
 
 /// Returns the content of the file.
@@ -247,10 +247,10 @@ fn content(control: &Control, kept: &BTreeMap<AgentId, Line<'_>>) -> String {
     if last != AgentId::MANAGER {
         all.insert(last, format!("{last} !removed-{last} any {:064}\n", 0));
     }
-    let agents = control.agents().iter();
-    all.extend(
-        agents.map(|agent| (agent.id, format!("{} {} {} {}\n", agent.id, agent.name, agent.address, agent.key))),
-    );
+    all.extend(control.agents().iter().map(|agent| {
+        let name = control.agents().name_in_key_file(agent);
+        (agent.id, format!("{} {name} {} {}\n", agent.id, agent.address, agent.key))
+    }));
     all.extend(kept.iter().map(|(id, line)| (*id, format!("{}\n", line.text))));
     all.into_values().collect()
 }
@@ -292,6 +292,8 @@ fn version(path: &Path) -> Option<FileVersion> {
 mod tests {
     use std::os::unix::fs::PermissionsExt;
 
+    use muster_control::{Change, RenameAgent};
+
     use super::*;
     use crate::mirror::testing::State;
 
@@ -314,6 +316,16 @@ mod tests {
             assert_eq!(result.is_ok(), foreign.is_empty(), "{result:?}");
             (fs::read_to_string(&self.keys.path).unwrap(), foreign)
         }
+    }
+
+    #[test]
+    fn renamed_agent_keeps_the_name_of_its_blowfish_key() {
+        let (mut host, mut state) = (Host::with(""), State::new());
+        let [web, db] = [("web", "aa"), ("db", "bb")].map(|(name, key)| state.enroll(name, key));
+        state.apply(Change::RenameAgent(RenameAgent { agent: web, name: "shop".parse().unwrap() }));
+        assert_eq!(host.repaired(&state).0, "001 web any aa\n002 db any bb\n");
+        state.apply(Change::RenameAgent(RenameAgent { agent: db, name: "web".parse().unwrap() }));
+        assert_eq!(host.repaired(&state).0, "001 shop any aa\n002 db any bb\n", "a name stays unique");
     }
 
     #[test]

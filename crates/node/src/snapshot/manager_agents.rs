@@ -59,7 +59,10 @@ impl ManagerAgents {
             this.last_removed = file.removed.into_iter().chain(this.last_removed).max();
             this.agents.extend(file.agents.into_iter().filter_map(|ClientKeyLine { id, name, address, key }| {
                 let id = id.parse().ok()?;
-                let (groups, info) = groups.remove(&(id, name.to_string())).unwrap_or_default();
+                let (groups, info) = [name.to_string(), key.to_string()]
+                    .into_iter()
+                    .find_map(|text| groups.remove(&(id, text)))
+                    .unwrap_or_default();
                 Some(KnownAgent { id, name, key, address: address.to_string().parse().ok()?, groups, info })
             }));
         }
@@ -99,7 +102,8 @@ impl ManagerAgents {
     fn discard_older_keys(&mut self, control: &Control) -> Vec<AgentId> {
         let mut kept = Vec::new();
         for line in self.agents.iter_mut().filter(|_| self.is_older) {
-            if let Some(agent) = control.agents().get(line.id).filter(|it| it.name == line.name && it.key != line.key) {
+            let agent = control.agents().get(line.id);
+            if let Some(agent) = agent.filter(|it| it.has_name(line.name.as_str()) && it.key != line.key) {
                 line.key = agent.key.clone();
                 kept.push(line.id);
             }
@@ -117,7 +121,10 @@ impl ManagerAgents {
     /// less than `gap` above those of this backup. Such lines prove nothing either.
     fn removed_since(&self, control: &Control, gap: u32) -> Vec<AgentId> {
         let is_another = |line: &KnownAgent| {
-            control.agents().get(line.id).is_some_and(|agent| agent.name != line.name && agent.key != line.key)
+            control
+                .agents()
+                .get(line.id)
+                .is_some_and(|agent| !agent.has_name(line.name.as_str()) && agent.key != line.key)
         };
         if self.is_older || self.agents.iter().any(is_another) {
             return Vec::new();
@@ -194,6 +201,16 @@ mod tests {
         let groups_of = |id| control.agents().get(AgentId::new(id)).unwrap().groups.to_vec();
         assert_eq!([groups_of(3), groups_of(4)], [groups(), Vec::new()]);
         assert!(control.group(&groups()[0]).is_some() && notes[1].ends_with("again: shop"), "{notes:?}");
+    }
+
+    #[test]
+    fn later_agent_that_was_renamed_keeps_its_groups() {
+        let (id, groups) = (AgentId::new(3), vec!["shop".parse().unwrap()]);
+        let rows = ["renamed".to_owned(), format!("{:a>64}", "003")]
+            .map(|text| ((id, text), (groups.clone(), Default::default())));
+        let mut control = backup();
+        manager(&["001 web", "002 db", "003 later"], rows.into()).update(&mut control, false, 0);
+        assert_eq!(control.agents().get(id).unwrap().groups.to_vec(), groups);
     }
 
     #[test]

@@ -218,6 +218,6 @@ async fn operators_can_give_names_with_a_percent_sign() {
     assert_eq!(server.send("POST /agents/insert/quick?agent_name=c%2541").await.status, 200);
     let keys = server.send("GET /v1/export/client-keys").await.text;
     let names: Vec<&str> = keys.lines().filter_map(|line| line.split(' ').nth(1)).collect();
-    assert_eq!(names, ["a%n", "b%07", "c%41"]);
+    assert_eq!(names, ["a%s", "b%07", "c%41"], "a renamed agent keeps the name in its own key file");
     server.stop().await;
 }

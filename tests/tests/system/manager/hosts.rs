@@ -161,7 +161,7 @@ async fn every_host_stores_every_agent() {
     cluster.node_mut(2).start();
     for host in &hosts {
         host.until_rows(query, row("shop", "disconnected", "node-1", "default,shops")).await;
-        assert!(host.keys().starts_with("001 shop any ") && host.home.join("etc/shared/shops").is_dir());
+        assert!(host.keys().starts_with("001 web-01 any ") && host.home.join("etc/shared/shops").is_dir());
     }
 
     let api = cluster.api(0);

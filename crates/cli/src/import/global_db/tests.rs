@@ -86,6 +86,7 @@ fn all_agent_info_is_read() {
     };
     let expected = Known {
         name: text("web-07"),
+        key: None,
         registered_at: Some(1_700_000_000),
         past: past(Some(1_700_000_200), 4),
         groups: vec!["db".to_owned(), "web".to_owned()],
