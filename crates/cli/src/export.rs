@@ -1,6 +1,7 @@
 //! `muster export`: writes the agents and the group files of a cluster for a Wazuh manager.
 
 mod groups;
+mod memberships;
 
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -28,6 +29,9 @@ pub struct ExportArgs {
     /// must not exist yet.
     #[arg(long, value_name = "DIRECTORY", group = "content")]
     groups: Option<PathBuf>,
+    /// New directory for the groups of each agent, like a manager's queue/agent-groups. A master reads it at its start.
+    #[arg(long, value_name = "DIRECTORY", requires = "client_keys")]
+    agent_groups: Option<PathBuf>,
     #[command(flatten)]
     common: CommonArgs,
 }
@@ -44,9 +48,11 @@ async fn export(args: &ExportArgs) -> anyhow::Result<()> {
     let output = args.common.output;
     let is_stream = args.client_keys.as_deref().map_or(Ok(false), |path| output.streams(path))?;
     let note = |text: String| if is_stream { Ok(io::stderr().write_all(text.as_bytes())?) } else { output.note(&text) };
-    for (path, content) in
-        [(args.client_keys.as_ref().filter(|_| !is_stream), "keys"), (args.groups.as_ref(), "group files")]
-    {
+    for (path, content) in [
+        (args.client_keys.as_ref().filter(|_| !is_stream), "keys"),
+        (args.groups.as_ref(), "group files"),
+        (args.agent_groups.as_ref(), "memberships"),
+    ] {
         path.map_or(Ok(()), |path| check_new(path, content))?;
     }
     let mut client = args.common.cluster.log_in().await?;
@@ -64,13 +70,31 @@ async fn export(args: &ExportArgs) -> anyhow::Result<()> {
         }
         note(format!("{}: {} agents\n", path.display(), file.agents.len()))?;
         result["client_keys"] = json!({ "path": path.to_string_lossy(), "agents": file.agents.len() });
+        if let Some(path) = &args.agent_groups {
+            write_directory(path, async |partial| memberships::write(&mut client, &file, partial).await).await?;
+            note(format!("{}: groups of {} agents\n", path.display(), file.agents.len()))?;
+            result["agent_groups"] = json!({ "path": path.to_string_lossy(), "agents": file.agents.len() });
+        }
     }
     if let Some(path) = &args.groups {
-        let (groups, files) = groups::export(&mut client, path).await?;
+        let (groups, files) = write_directory(path, async |partial| groups::write(&mut client, partial).await).await?;
         note(format!("{}: {groups} groups with {files} files\n", path.display()))?;
         result["groups"] = json!({ "path": path.to_string_lossy(), "groups": groups, "files": files });
     }
     output.print(&result, "")
+}
+
+/// Lets `write` fill a directory, which appears only when it is complete.
+async fn write_directory<T>(
+    directory: &Path,
+    write: impl AsyncFnOnce(&Path) -> anyhow::Result<T>,
+) -> anyhow::Result<T> {
+    let partial = directory.with_added_extension(format!("{:08x}.partial", rand::random::<u32>()));
+    let result = write(&partial).await.and_then(|written| {
+        std::fs::rename(&partial, directory).with_context(|| format!("cannot create {}", directory.display()))?;
+        Ok(written)
+    });
+    result.inspect_err(|_| _ = std::fs::remove_dir_all(&partial))
 }
 
 fn check_new(path: &Path, content: &str) -> anyhow::Result<()> {

@@ -10,20 +10,11 @@ use crate::client::masked_files::MaskedFiles;
 use crate::client::{Client, MAX_LIMIT, items};
 use crate::private_files::{create_dir, write_private};
 
-/// Writes the groups, and returns the numbers of groups and files. The directory appears only when it is complete.
+/// Writes the groups, and returns the numbers of groups and files.
 ///
 /// # Errors
 /// Fails if the cluster refuses a request or masks a credential, or if a file cannot be written.
-pub(super) async fn export(client: &mut Client, directory: &Path) -> anyhow::Result<(usize, usize)> {
-    let partial = directory.with_added_extension(format!("{:08x}.partial", rand::random::<u32>()));
-    let result = write_groups(client, &partial).await.and_then(|counts| {
-        std::fs::rename(&partial, directory).with_context(|| format!("cannot create {}", directory.display()))?;
-        Ok(counts)
-    });
-    result.inspect_err(|_| _ = std::fs::remove_dir_all(&partial))
-}
-
-async fn write_groups(client: &mut Client, root: &Path) -> anyhow::Result<(usize, usize)> {
+pub(super) async fn write(client: &mut Client, root: &Path) -> anyhow::Result<(usize, usize)> {
     let groups = items::affected(client.send(ListGroups::request().with_parameter("limit", MAX_LIMIT)).await?)?;
     let (mut count, mut masked) = (0, MaskedFiles::default());
     for group in &groups {

@@ -51,6 +51,26 @@ fn names_of_a_manager_survive_import_and_export() {
     }
 }
 
+#[test]
+fn export_has_the_present_groups_of_each_agent() {
+    let single = Single::new();
+    let _node = single.start(&single.config("one", ""));
+    single.serves();
+    let user = User(&single);
+    user.log_in();
+    user.write("client.keys", &format!("001 web-01 any {0}\n1000 db-01 any {0}8\n", "7".repeat(32)));
+    user.output("import --client-keys client.keys");
+    for group in ["web", "shop"] {
+        user.output(&format!("groups create {group}"));
+        user.output(&format!("agents assign web-01 --to {group} --yes"));
+    }
+    user.output("agents rename web-01 checkout");
+    user.output("export --client-keys keys --agent-groups members");
+    let exported = |name: &str| read(&single.directory.path().join(name));
+    assert_eq!([exported("members/001"), exported("members/1000")], ["web,shop\n", "default\n"]);
+    assert_eq!(exported("keys"), exported("client.keys"), "the Blowfish key depends on the machine's own name");
+}
+
 /// Writes a `global.db` in which one agent is in one group.
 pub(crate) fn write_global_db(path: &Path, (id, name): (u32, &str), group: &str) {
     fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
