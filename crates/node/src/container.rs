@@ -17,6 +17,7 @@ mod install;
 mod layout;
 mod node_files;
 mod node_process;
+mod pod;
 mod pod_restore;
 #[expect(clippy::disallowed_methods, reason = "it runs in muster's own image, without a manager")]
 mod project;
@@ -83,7 +84,7 @@ pub(crate) enum ContainerCommand {
     /// Copies a pod's files from the Helm chart's Secrets.
     CopyFiles(CopyFilesArgs),
     /// Holds a pod of the Helm chart back until `muster container restore` has run in one of the pods.
-    AwaitRestore(pod_restore::PodArgs),
+    AwaitRestore,
 }
 
 /// Runs a command.
@@ -97,7 +98,7 @@ pub(crate) async fn run(command: &ContainerCommand) -> Result<(), Failure> {
         ContainerCommand::Undo(layout) => setup::undo(layout),
         ContainerCommand::Health(layout) => health(layout).await,
         ContainerCommand::CopyFiles(args) => copy_files::run(args).await,
-        ContainerCommand::AwaitRestore(args) => return pod_restore::wait(args).await,
+        ContainerCommand::AwaitRestore => return pod_restore::wait().await,
     };
     result.map_err(|error| Failure::new(Exit::Other, error))
 }

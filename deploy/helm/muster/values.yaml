@@ -18,11 +18,14 @@ nodes:
   - id: 3
 
 cluster:
-  # Id of the cluster. It is part of all certificates.
+  # Id of the cluster. Each restore needs a new one.
   id: muster
 
-# Secret with the certificates: ca.pem, server.pem, server.key, and POD.pem and POD.key for each pod. A node has the first three in
-# /etc/muster, and its own pair as peer.pem and peer.key.
+# Holds the pods back until `muster container restore` has run in one of them: see README.md.
+restore: false
+
+# Secret with ca.pem, ca.key, server.pem and server.key. No node can read ca.key. It signs each pod's peer.pem, unless the Secret has
+# POD.pem and POD.key.
 certificates:
   secret: muster-certificates
   # Further files of this Secret that every node gets.
@@ -40,7 +43,8 @@ copier:
   resources: {}
 
 users:
-  # First passwords of the API users wazuh and wazuh-wui. Required. They have no effect after the cluster exists.
+  # First passwords of the API users wazuh and wazuh-wui. Required. A later change sets no password, but `muster container` logs in
+  # with the first one, so keep it current.
   wazuhPassword: ""
   wazuhWuiPassword: ""
 
@@ -97,6 +101,7 @@ manager:
   volumeMounts: []
 
 # Scheduled backups: see docs/operations/backups.md. Without `size` or `volume`, they go to each node's data volume.
+# `helm uninstall` deletes none of these volumes.
 backup:
   enabled: true
   # Size and storage class of a further volume for each node.
@@ -107,7 +112,7 @@ backup:
   interval: 6h
   # Number of backups that each node retains.
   keep: 28
-  # Public keys from age-keygen. A new release needs one, because backups contain all agent keys.
+  # Public keys, such as the one in backup.pub. A new release needs one, because backups contain all agent keys.
   recipients: []
   # Whether backups may be written without recipients.
   unencrypted: false

@@ -40,6 +40,7 @@ const KNOWN_FIELDS: [(&str, &[&str]); 7] = [
         "/containers/0",
         &[
             "args",
+            "env",
             "image",
             "imagePullPolicy",
             "lifecycle",

@@ -93,8 +93,8 @@ impl Pods {
         }
     }
 
-    /// Puts new certificates and keys into the secret, and updates its volumes in the running pods. The clients then
-    /// trust only the new server certificate.
+    /// Puts a server certificate with a further host into the secret, and updates its volumes in the running pods. So the
+    /// nodes get new certificates too. The clients then trust only the new server certificate.
     ///
     /// # Panics
     /// If the program creates no certificate.
@@ -104,9 +104,9 @@ impl Pods {
         for file in ["server.pem", "server.key"] {
             fs::remove_file(certificates.join(file)).expect("the instructions create the file");
         }
-        run(Command::new(program).args(["certs", "server", "--host", &self.hosts(), "--dir"]).arg(&certificates));
-        let nodes = (0..PODS).map(|number| certificates.join(Chart::pod(number)).with_extension("pem"));
-        run(Command::new(program).args(["certs", "renew", "--dir", "certs"]).args(nodes).current_dir(&secrets));
+        run(Command::new(program)
+            .args(["certs", "server", "--host=new.example.com", "--host", &self.hosts(), "--dir"])
+            .arg(&certificates));
         for number in 0..PODS {
             self.chart.project_secrets(&secrets, &self.directory.path().join(Chart::pod(number)));
         }
@@ -125,13 +125,13 @@ impl Pods {
         files.into_iter().flatten().flatten().any(|file| file.path().extension().is_some_and(|end| end == "snapshot"))
     }
 
-    /// Returns the private key of a pod in the secret.
+    /// Returns the key of the certificate authority in the secret.
     ///
     /// # Panics
-    /// If there is no such pod.
-    pub fn key(&self, number: usize) -> String {
-        let file = self.directory.path().join("secrets").join(CERTIFICATES).join(Chart::pod(number));
-        fs::read_to_string(file.with_extension("key")).expect("the instructions create the key")
+    /// If the secret has none.
+    pub fn authority_key(&self) -> String {
+        let file = self.directory.path().join("secrets").join(CERTIFICATES).join("ca.key");
+        fs::read_to_string(file).expect("the instructions create the key")
     }
 
     /// Returns all files in the volumes of a running node that contain a private key in PEM, by their paths in the

@@ -141,7 +141,7 @@ fn trap_6_6_tuned_agent_timeouts_exceed_those_of_a_node() {
 fn replacement_of_a_lost_volume_discards_its_events() {
     for (text, command) in [
         (include_str!("../container/admin.rs"), r#""cluster", "remove""#),
-        (include_str!("../../../../deploy/helm/muster/README.md"), "in_cluster cluster replace "),
+        (include_str!("../container/pod.rs"), r#""cluster", "replace""#),
     ] {
         let line = text.lines().find(|line| line.contains(command)).unwrap();
         assert!(line.contains("--discard-events"), "{line}");

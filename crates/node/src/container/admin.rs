@@ -1,7 +1,7 @@
 //! The commands of the service `admin` in a Compose project: setup, backup, restore and the replacement of a node.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use tokio::time::{sleep, timeout};
 use super::compose_settings::Settings;
 use super::file_tree::give;
 use super::layout::muster;
-use super::pod_restore::{self, PodArgs};
+use super::pod::Pod;
 use super::project::{ADMIN, Project};
 use super::secrets::{BACKUP_KEY, PASSWORD, SERVER_CERTIFICATE, host_name};
 use crate::config::Config;
@@ -32,7 +32,7 @@ const LOG_IN_WITHIN: Duration = Duration::from_secs(10);
 /// Time for a new node to open its port for the other nodes.
 const START_WITHIN: Duration = Duration::from_secs(60);
 
-/// Commands for the nodes of a Compose project.
+/// Commands for the nodes of a Compose project. [`Pod`] runs them in Kubernetes.
 #[derive(Debug, Subcommand)]
 pub(crate) enum ProjectCommand {
     /// Creates missing certificates, passwords and settings, and gives them to the nodes. Existing files stay.
@@ -42,8 +42,12 @@ pub(crate) enum ProjectCommand {
     /// Restores a backup into the volumes of the stopped nodes, or of a waiting pod. The previous data stays in the volumes.
     Restore(Box<RestoreArgs>),
     /// Removes a stopped node from the cluster, and prepares a new node for its service.
+    ///
+    /// In Kubernetes, run it in the pod with the new node, which then replaces the previous node of that pod.
     Replace(NodeArgs),
     /// Adds the new node to the cluster, after `replace` and the start of its service.
+    ///
+    /// In Kubernetes, run it in an additional pod.
     Add(NodeArgs),
     /// Sets the data of a stopped node aside, after `restore` or `replace` on another machine.
     Rejoin(NodeArgs),
@@ -53,11 +57,9 @@ pub(crate) enum ProjectCommand {
 #[derive(Debug, Args)]
 pub(crate) struct RestoreArgs {
     /// Backup file, or - for standard input. Default: the newest backup.
-    file: Option<PathBuf>,
+    pub(super) file: Option<PathBuf>,
     #[command(flatten)]
-    options: RestoreOptions,
-    #[command(flatten)]
-    pod: PodArgs,
+    pub(super) options: RestoreOptions,
     #[command(flatten)]
     project: Project,
 }
@@ -65,8 +67,8 @@ pub(crate) struct RestoreArgs {
 /// Arguments of the commands for one node.
 #[derive(Debug, Args)]
 pub(crate) struct NodeArgs {
-    /// Compose service of the node, such as node-2.
-    service: String,
+    /// Compose service of the node, such as node-2, or its pod.
+    pub(super) service: String,
     #[command(flatten)]
     project: Project,
 }
@@ -74,12 +76,12 @@ pub(crate) struct NodeArgs {
 /// Runs a command.
 pub(super) async fn run(command: &ProjectCommand) -> Result<(), Failure> {
     use ProjectCommand::{Add, Rejoin, Replace};
+    if let Some(pod) = Pod::current()? {
+        return pod.run(command).await;
+    }
     match command {
         ProjectCommand::Setup(project) => within(project, async { setup(project) }).await,
         ProjectCommand::Backup(project) => within(project, backup(project)).await,
-        ProjectCommand::Restore(args) if args.pod.pod_config.is_some() => {
-            pod_restore::restore(&args.pod, args.file.as_deref(), &args.options).await
-        }
         ProjectCommand::Restore(args) => within(&args.project, restore(args)).await,
         Replace(NodeArgs { service, project }) => within(project, replace(project, service)).await,
         Add(NodeArgs { service, project }) => within(project, add(project, service)).await,
@@ -131,7 +133,9 @@ fn setup(project: &Project) -> anyhow::Result<()> {
         println!("Web console:   {console}/");
     }
     println!("Login:         wazuh, with the password in {}", project.show(project.secrets().path(PASSWORD)));
-    println!("Command line:  {ADMIN} cluster status");
+    if project.volumes.exists() {
+        println!("Command line:  {ADMIN} cluster status");
+    }
     if project.state.join(BACKUP_KEY).exists() {
         println!("Only {} opens the backups. Move it to a safe place.", project.show(BACKUP_KEY));
     }
@@ -139,15 +143,9 @@ fn setup(project: &Project) -> anyhow::Result<()> {
 }
 
 async fn backup(project: &Project) -> anyhow::Result<()> {
-    let (secrets, config) = (project.secrets(), project.secrets().config(1));
     require_originals(project)?;
-    let recipients = Settings::read(&config)?.recipients();
-    ensure!(!recipients.is_empty(), "{} has no backup.recipients", project.show(&config));
-    let now = OffsetDateTime::now_utc()
-        .format(time::macros::format_description!("[year][month][day]T[hour][minute][second]Z"))?;
-    let file = project.backups().join(format!("{}-manual-{now}.snapshot.age", secrets.cluster()?));
-    let mut words = vec!["snapshot".to_owned(), "save".to_owned(), file.display().to_string()];
-    words.extend(recipients.iter().map(|recipient| format!("--recipient={recipient}")));
+    let secrets = project.secrets();
+    let (file, words) = backup_words(&secrets.config(1), &project.backups(), secrets.cluster()?.as_str())?;
     log_in(project).await;
     call(&words).await?;
     give(&file, &project.node_user)?;
@@ -155,7 +153,19 @@ async fn backup(project: &Project) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn restore(RestoreArgs { file, options, project, .. }: &RestoreArgs) -> anyhow::Result<()> {
+/// Returns a new file in `directory`, and the command that saves a backup to it for the recipients in a muster.toml.
+pub(super) fn backup_words(config: &Path, directory: &Path, cluster: &str) -> anyhow::Result<(PathBuf, Vec<String>)> {
+    let recipients = Settings::read(config)?.recipients();
+    ensure!(!recipients.is_empty(), "the node's muster.toml has no backup.recipients");
+    let now = OffsetDateTime::now_utc()
+        .format(time::macros::format_description!("[year][month][day]T[hour][minute][second]Z"))?;
+    let file = directory.join(format!("{cluster}-manual-{now}.snapshot.age"));
+    let mut words = vec!["snapshot".to_owned(), "save".to_owned(), file.display().to_string()];
+    words.extend(recipients.iter().map(|recipient| format!("--recipient={recipient}")));
+    Ok((file, words))
+}
+
+async fn restore(RestoreArgs { file, options, project }: &RestoreArgs) -> anyhow::Result<()> {
     ensure!(!project.is_further_machine()?, "restore on the machine that has all secrets, and then use `rejoin` here");
     let (secrets, nodes, key) = (project.secrets(), project.local_nodes()?, project.state.join(BACKUP_KEY));
     nodes.iter().try_for_each(|number| require_stopped_node(project, *number))?;
@@ -224,18 +234,22 @@ async fn add(project: &Project, service: &str) -> anyhow::Result<()> {
     require_originals(project)?;
     let id = Settings::read(&project.secrets().config(number))?.node_id()?.to_string();
     let address = format!("{}:1516", host_name(number));
-    let listens = async {
-        while TcpStream::connect(&address).await.is_err() {
-            sleep(Duration::from_millis(250)).await;
-        }
-    };
-    timeout(START_WITHIN, listens)
+    until_listening(&address)
         .await
-        .ok()
         .with_context(|| format!("{service} does not run: docker compose up -d {service}"))?;
     log_in(project).await;
     call(&["cluster", "add", "--node", &id, "--peer-address", &address]).await?;
     call(&["cluster", "promote", "--node", &id]).await
+}
+
+/// Waits until a new node has opened its port. Returns `None` if it does not.
+pub(super) async fn until_listening(address: &str) -> Option<()> {
+    let listens = async {
+        while TcpStream::connect(address).await.is_err() {
+            sleep(Duration::from_millis(250)).await;
+        }
+    };
+    timeout(START_WITHIN, listens).await.ok()
 }
 
 fn rejoin(project: &Project, service: &str) -> anyhow::Result<()> {

@@ -7,15 +7,14 @@
 
 use std::fs::File;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::pin::pin;
 use std::time::Duration;
 
-use clap::Args;
 use muster_cli::input::pem;
-use muster_manager::Home;
 use muster_raft::PeerTls;
 
+use super::pod::Pod;
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
 use crate::restore::{Backup, RestoreOptions, backups_in, set_aside};
@@ -24,41 +23,25 @@ use crate::serve::signals;
 /// Interval for looking at the data directory.
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// The node of a pod. The Helm chart sets both variables.
-#[derive(Debug, Args)]
-pub(crate) struct PodArgs {
-    /// Configuration file of the node in this pod, with the new cluster.id.
-    #[arg(long, value_name = "FILE", env = "MUSTER_POD_CONFIG", hide = true)]
-    pub(super) pod_config: Option<PathBuf>,
-    /// Directory of the manager in this pod.
-    #[arg(long, value_name = "DIRECTORY", env = "MUSTER_POD_MANAGER", hide = true)]
-    pod_manager: Option<PathBuf>,
-}
-
-impl PodArgs {
-    /// Returns the node's configuration, and its directory, whose lock keeps the two commands apart.
-    fn open(&self) -> Result<(Config, File), Failure> {
-        let missing =
-            || Failure::message(Exit::Usage, "this command runs in the container `restore` of the Helm chart");
-        let path = self.pod_config.as_deref().ok_or_else(missing)?;
-        let mut config = Config::load(path)?;
-        config.manager = self.pod_manager.clone().map(Home::new);
-        Ok((config, File::open(path.with_file_name(".")).map_err(other)?))
-    }
-}
-
 /// Runs `muster container restore` in a pod. Without a file, it takes the newest backup that the pod has.
-pub(super) async fn restore(args: &PodArgs, file: Option<&Path>, options: &RestoreOptions) -> Result<(), Failure> {
-    let (config, lock) = args.open()?;
+pub(super) async fn restore(pod: &Pod, file: Option<&Path>, options: &RestoreOptions) -> Result<(), Failure> {
+    let (config, lock) = (&pod.config, open_lock(pod)?);
     if options.new_authority {
         return Err(Failure::message(Exit::Usage, "--new-authority: replace ca.pem and ca.key in the Secret instead"));
     }
     let file = file.or(config.backup.as_ref().map(|backup| backup.directory.as_path()));
     let file = file.ok_or_else(|| Failure::message(Exit::Usage, "name the backup, or - for standard input"))?;
-    // The end of the init container would also end this process.
+    // The lock lasts until this process exits, because the end of the init container would kill it.
     lock.lock().map_err(other)?;
-    let mut report = Backup::read(file, options)?.restore(&config, &[]).await?;
-    let id = &config.cluster.id;
+    std::mem::forget(lock);
+    let (backup, id) = (Backup::read(file, options)?, &config.cluster.id);
+    if backup.saved.cluster.as_deref() == Some(id.as_str()) {
+        return Err(Failure::message(
+            Exit::Usage,
+            format!("the backup is from the cluster {id}: set a new cluster.id in your values"),
+        ));
+    }
+    let mut report = backup.restore(config, &[]).await?;
     report
         .todo
         .insert(0, format!("Wait for the pods, which start by themselves. Keep cluster.id = {id} in your values."));
@@ -67,9 +50,10 @@ pub(super) async fn restore(args: &PodArgs, file: Option<&Path>, options: &Resto
 }
 
 /// Runs `muster container await-restore`. It ends as soon as the node may start in the cluster that its configuration names.
-pub(super) async fn wait(args: &PodArgs) -> Result<(), Failure> {
-    let (config, lock) = args.open()?;
-    let (stop, tls) = (signals::watch(false)?, peer_tls(&config).map_err(other)?);
+pub(super) async fn wait() -> Result<(), Failure> {
+    let pod = Pod::current()?.ok_or_else(|| Failure::message(Exit::Usage, "only the Helm chart runs this command"))?;
+    let (config, lock) = (&pod.config, open_lock(&pod)?);
+    let (stop, tls) = (signals::watch(false)?, peer_tls(config).map_err(other)?);
     let (cluster, state) = (&config.cluster.id, config.node.replica_dir());
     eprintln!("waiting for `muster container restore` in one of the pods; the backups of this pod are:");
     for backup in config.backup.iter().flat_map(|backup| backups_in(&backup.directory).unwrap_or_default()) {
@@ -101,6 +85,11 @@ pub(super) async fn wait(args: &PodArgs) -> Result<(), Failure> {
             () = tokio::time::sleep(INTERVAL) => {}
         }
     }
+}
+
+/// Opens the directory of the configuration. Its lock keeps the two commands apart.
+fn open_lock(pod: &Pod) -> Result<File, Failure> {
+    File::open(pod.file.with_file_name(".")).map_err(other)
 }
 
 fn peer_tls(config: &Config) -> anyhow::Result<PeerTls> {

@@ -59,7 +59,7 @@ pub(crate) struct Project {
     state_name: Option<String>,
     /// Directory with `node-N/data` and optionally `node-N/config`.
     #[arg(long, default_value = "/volumes", hide = true)]
-    volumes: PathBuf,
+    pub(super) volumes: PathBuf,
     /// Directory of the Compose file.
     #[arg(long, default_value = "/clone", hide = true)]
     clone: PathBuf,

@@ -6,6 +6,9 @@
     {{- fail (printf "two nodes have the id %v: each node needs an id of its own" .id) }}
   {{- end }}
   {{- $_ := set $ids (toString .id) true }}
+  {{- if and .join $.Values.restore }}
+    {{- fail (printf "restore is set, and the node %v has join: true. All nodes start a restored cluster together: remove one of the two" .id) }}
+  {{- end }}
 {{- end }}
 {{- range list
   (list "spread" .Values.spread "DoNotSchedule" "ScheduleAnyway")
@@ -32,7 +35,7 @@
   {{- include "muster.checkManager" . }}
 {{- end }}
 {{- if has .Values.certificates.secret (.Values.extraSecrets | default list) }}
-  {{- fail "extraSecrets contains certificates.secret, so every node could read the keys of the others: list the files in certificates.files" }}
+  {{- fail "extraSecrets contains certificates.secret, so every node could read the key of the authority: list the files in certificates.files" }}
 {{- end }}
 {{- if and (.Values.backup).size (.Values.backup).volume }}
   {{- fail "backup.size and backup.volume are both set: set only one" }}
@@ -42,7 +45,7 @@
 {{- end }}
 {{- $hasChosen := or (.Values.backup).recipients (.Values.backup).unencrypted (eq (toString (.Values.backup).enabled) "false") .Values.config.backup }}
 {{- if and .Release.IsInstall (not $hasChosen) }}
-  {{- fail "backup.recipients is empty: create a key with `age-keygen -o backup.key` and add its public key, or set backup.enabled to false" }}
+  {{- fail "backup.recipients is empty: add the public key in backup.pub of `muster container setup`, or set backup.enabled to false" }}
 {{- end }}
 {{- end }}
 
@@ -54,6 +57,15 @@
     {{- fail "manager.image is empty, but the pods have managers. Without them, the nodes would raise no alerts, and their data would belong to another user. Set it again." }}
   {{- end }}
   {{- include "muster.checkClaims" (dict "root" . "current" $set.spec.volumeClaimTemplates) }}
+  {{- $settings := (lookup "v1" "Secret" .Release.Namespace (printf "%s-settings" .Release.Name)).data | default dict }}
+  {{- $id := get $settings (printf "%s-0.toml" .Release.Name) | b64dec | regexFind `\[cluster\]\nid = .*` | trimPrefix "[cluster]\nid = " }}
+  {{- if and $id (ne $id (toJson .Values.cluster.id)) }}
+    {{- fail (printf "cluster.id is %v, but the pods are in the cluster %s. Set that id in your values. To restore a backup, first stop all nodes: `kubectl -n %s delete statefulset %s --cascade=foreground`." .Values.cluster.id $id .Release.Namespace .Release.Name) }}
+  {{- end }}
+{{- end }}
+{{- $certificates := (lookup "v1" "Secret" .Release.Namespace .Values.certificates.secret).data | default dict }}
+{{- if and .Values.restore (hasKey $certificates (printf "%s-0.pem" .Release.Name)) }}
+  {{- fail (printf "the Secret %s has node certificates, which name the previous cluster. Replace them with ca.key: see \"From an earlier chart\" in the README of the chart." .Values.certificates.secret) }}
 {{- end }}
 {{- include "muster.checkPods" (dict "root" . "count" (max (len .Values.nodes) (($set.spec).replicas | default 0))) }}
 {{- range .Values.extraSecrets }}

@@ -46,6 +46,7 @@ env:
   {{- range $manager.env }}
   - {{ toJson . }}
   {{- end }}
+  {{- include "muster.podVariables" . | nindent 2 }}
   - name: POD_NAME
     valueFrom: { fieldRef: { fieldPath: metadata.name } }
 resources: {{ toJson $manager.resources }}

@@ -44,6 +44,44 @@ volumeMounts:
   {{- end }}
 {{- end }}
 
+{{/* Variables with which the commands of `muster container` find the node of their pod. */}}
+{{- define "muster.podVariables" -}}
+- { name: MUSTER_POD_CONFIG, value: /etc/muster/muster.toml }
+- { name: MUSTER_POD_API, value: "https://{{ .Release.Name }}-api:55000" }
+{{- end }}
+
+{{/* Init container in which the operator runs `muster container restore`. It keeps the node from starting until then. */}}
+{{- define "muster.restorer" -}}
+{{- $hasManager := not (empty (.Values.manager).image) -}}
+image: {{ include "muster.image" . | quote }}
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+args: [container, await-restore]
+resources: {{ toJson .Values.resources }}
+env:
+  {{- include "muster.podVariables" . | nindent 2 }}
+{{- if $hasManager }}
+  - { name: MUSTER_POD_MANAGER, value: /var/ossec }
+# The data belongs to the manager's user, whose id only its volume shows.
+securityContext:
+  runAsNonRoot: false
+  runAsUser: 0
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities: { drop: [ALL], add: [DAC_OVERRIDE, SETGID, SETUID] }
+{{- else }}
+securityContext: {{- include "muster.containerSecurity" . | nindent 2 }}
+{{- end }}
+volumeMounts:
+  - { name: data, mountPath: /var/lib/muster }
+  - { name: files, mountPath: /etc/muster, readOnly: true }
+  {{- if include "muster.hasBackups" . }}
+  - { name: backups, mountPath: /var/backups }
+  {{- end }}
+  {{- if $hasManager }}
+  - { name: manager, mountPath: /var/ossec, subPath: wazuh/var/ossec }
+  {{- end }}
+{{- end }}
+
 {{/* Specification of the pods. Each change of it restarts all nodes, so it must not depend on `nodes`. */}}
 {{- define "muster.pod" -}}
 {{- $hasManager := not (empty (.Values.manager).image) -}}
@@ -94,6 +132,10 @@ tolerations: {{- toYaml . | nindent 2 }}
 initContainers:
   - name: copy-files
     {{- include "muster.copier" (dict "root" .) | nindent 4 }}
+  {{- if .Values.restore }}
+  - name: restore
+    {{- include "muster.restorer" . | nindent 4 }}
+  {{- end }}
   {{- if $hasManager }}
   - name: install
     {{- include "muster.installer" . | nindent 4 }}
@@ -106,6 +148,7 @@ containers:
     image: {{ include "muster.image" . | quote }}
     imagePullPolicy: {{ .Values.image.pullPolicy }}
     args: [serve, --config, /etc/muster/muster.toml]
+    env: {{- include "muster.podVariables" . | nindent 6 }}
     securityContext: {{- include "muster.containerSecurity" . | nindent 6 }}
     resources: {{- toYaml .Values.resources | nindent 6 }}
     {{- end }}

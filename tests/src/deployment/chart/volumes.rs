@@ -42,7 +42,9 @@ impl Chart {
             }
         }
         let mut blocks = README.split("```sh\n").skip(1).filter_map(|rest| rest.split("```").next());
-        let steps = blocks.find(|block| block.contains("muster certs")).expect("the instructions create certificates");
+        let steps = blocks
+            .find(|block| block.contains("muster container setup"))
+            .expect("the instructions create certificates");
         assert!(steps.contains(EXAMPLE_HOST), "{steps}");
         let script = [COMMANDS, &steps.replace(EXAMPLE_HOST, hosts)].concat();
         run(Command::new("bash").args(["-euc", &script]).arg(program).current_dir(directory));

@@ -31,13 +31,13 @@ async fn until_agents_connected(pods: &Pods) {
     .await;
 }
 
-/// Waits until each node has the key that the secret has for it. Its only other key is that of the server.
+/// Waits until each node has only two keys, its own and the server's.
 async fn until_only_own_keys(pods: &Pods) {
     let expected = ["/etc/muster/peer.key", "/etc/muster/server.key"].map(Path::new);
     for number in 0..3 {
         until("the node has only its own keys", DEADLINE, async || {
             let keys = pods.readable_keys(number);
-            let is_right = keys.keys().eq(expected) && keys[expected[0]] == pods.key(number);
+            let is_right = keys.keys().eq(expected) && keys.values().all(|key| *key != pods.authority_key());
             if is_right { Ok(()) } else { Err(format!("node {number} has other keys in {:?}", keys.keys())) }
         })
         .await;

@@ -91,14 +91,15 @@ const INSTALLERS: [(&str, Installer, &str); 8] = [
         "Helm",
         Installer::Script(
             r#"kubectl() { :; }
-            eval "$(block deploy/helm/muster/README.md 'muster certs authority' | sed 's/,localhost/,127.0.0.1/')"
+            eval "$(block deploy/helm/muster/README.md 'muster container setup')"
             block deploy/helm/muster/README.md wazuhWuiPassword |
-                with_recipient backup.key | sed 's/"\.\.\."/Own.Passw0rd/g' >values.yaml
-            cp -r files node && cp node/muster-0.pem node/peer.pem && cp node/muster-0.key node/peer.key
+                with_recipient state/backup.key | sed 's/"\.\.\."/Own.Passw0rd/g' >values.yaml
+            cp -r files node && muster certs node --cluster muster --dir node --node 1 --host 127.0.0.1
+            mv node/node-1.pem node/peer.pem && mv node/node-1.key node/peer.key
             "$REPOSITORY/tools/chart" render muster --values "$ROOT/values.yaml" |
                 jq -r '.stringData["muster-0.toml"] // empty' >node/muster.toml"#,
         ),
-        "backup.key",
+        "state/backup.key",
     ),
 ];
 
