@@ -23,12 +23,19 @@ const RUNBOOK: &str = include_str!("../../docs/operations/runbook.md");
 const MANUAL_SETUP: &str = include_str!("../../docs/reference/manual-setup.md");
 const MACHINES: &str = include_str!("runbook/machines.sh");
 
-/// Returns the blocks of commands that restore nodes which were set up by hand.
+/// Returns the commands that restore three nodes which were set up by hand. The node `first` gets the backup.
 ///
 /// # Panics
 /// If the manual has no such section.
-pub fn restore_steps() -> Vec<String> {
-    blocks(MANUAL_SETUP, "## Restore a backup")
+pub fn restore_steps(first: usize) -> String {
+    let steps = blocks(MANUAL_SETUP, "## Restore a backup");
+    let rejoin = |node: usize| on_host(node, &steps[1].replace("node-2", &format!("rejoin/node-{node}")));
+    (1..=3).filter(|node| *node != first).fold(on_host(first, &steps[0]), |all, node| all + &rejoin(node))
+}
+
+/// Returns a command that runs a script on the host of a node. All hosts share the working directory.
+fn on_host(node: usize, script: &str) -> String {
+    format!("ssh root@127.0.0.{node} 'set -e\n{script}'\n")
 }
 
 /// Returns the blocks of commands in a section of a page, with loopback addresses in place of its examples.

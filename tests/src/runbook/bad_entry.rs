@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 
-use super::{DEADLINE, RUNBOOK, blocks, install, operate, restore_steps};
+use super::{DEADLINE, RUNBOOK, blocks, install, on_host, operate, restore_steps};
 use crate::{Api, Cluster, Settings, enroll, until};
 
 /// Exit code for an internal error.
@@ -60,13 +60,10 @@ impl BadEntry {
         assert_eq!(again, entry, "the same entry stops the nodes at the next start");
 
         let began = Instant::now();
-        let mut steps = restore_steps();
-        steps[1] = blocks(RUNBOOK, "## A log entry stops the nodes").remove(0);
-        let commands = (steps.concat().replace("first=1", &format!("first={}", node + 1)))
-            .replace("entry=1234", &format!("entry={entry}"))
-            .replace("age --decrypt --identity backup.key backup", "cat backup")
-            .replace(" --identity backup.key", "")
-            .replace("snapshot salvage", "snapshot salvage --unencrypted");
+        let salvage = blocks(RUNBOOK, "### Save the state on a host").remove(0);
+        let salvage = salvage.replace("snapshot salvage", &format!("snapshot salvage --unencrypted --before {entry}"));
+        let restore = restore_steps(node + 1).replace("/var/lib/muster-backups --identity backup.key", "salvaged");
+        let commands = on_host(node + 1, &salvage) + &restore;
         let printed = operate(&mut cluster, &program, work.path(), &commands).await;
         cluster.ready().await;
         let admin = cluster.api(0).of_user("wazuh");

@@ -22,11 +22,15 @@ impl Dev {
 
     /// Starts the cluster with simulated agents.
     fn with_agents(directory: &Path, base_port: Option<u16>, agents: usize) -> Self {
+        Self::with_option(directory, base_port, &format!("--agents={agents}"))
+    }
+
+    fn with_option(directory: &Path, base_port: Option<u16>, option: &str) -> Self {
         let file = |name: &str| std::fs::File::create(directory.join(name)).expect("a file");
         let child = muster()
             .arg("dev")
             .args(base_port.map(|port| format!("--base-port={port}")))
-            .arg(format!("--agents={agents}"))
+            .arg(option)
             .arg("--dir")
             .arg(directory.join("dev"))
             .stdin(Stdio::null())
@@ -83,6 +87,30 @@ impl Drop for Dev {
     fn drop(&mut self) {
         let _ = self.child.kill();
         let _ = self.child.wait();
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn dev_cluster_restores_its_own_backup_and_that_of_another() {
+    let (directory, other) = (tempfile::tempdir().expect("a directory"), tempfile::tempdir().expect("a directory"));
+    let ports = Ports::take();
+    let (base_port, backup) = (ports.port(0), directory.path().join("backup").display().to_string());
+    let dev = Dev::start(directory.path(), Some(base_port));
+    dev.wait_for_output("The cluster is ready");
+    for command in ["agents register early", &format!("snapshot save {backup} --unencrypted"), "agents register late"] {
+        dev.json(base_port, command);
+    }
+    dev.stop();
+
+    let restore = format!("--restore={backup}");
+    let (restored, restarted) = ((restore.as_str(), "Still to do"), ("--agents=0", "The cluster is ready"));
+    for (directory, (option, text)) in [(&directory, restored), (&directory, restarted), (&other, restored)] {
+        let dev = Dev::with_option(directory.path(), Some(base_port), option);
+        dev.wait_for_output(text);
+        let agents = dev.json(base_port + 20, "agents list");
+        assert!(agents[0]["name"] == "early" && agents[1].is_null(), "{agents}");
+        dev.stop();
     }
 }
 

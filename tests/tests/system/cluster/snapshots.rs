@@ -6,7 +6,7 @@ use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use muster_simulator::Agent;
-use muster_tests::{Api, Cluster, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
+use muster_tests::{Api, Cluster, Nodes, PASSWORD, QUICK, Settings, enroll, fleet_config, until};
 use serde_json::json;
 use tokio::process::Command;
 
@@ -113,6 +113,70 @@ async fn agent_keys_work_in_a_cluster_restored_from_a_snapshot() {
     cluster.node_mut(seeded_node).start();
     cluster.ready().await;
     cluster.agree().await;
+}
+
+/// Nodes 2 and 3 keep their quorum, and keep calling node 1. Alone, it would stop at a call that names its previous disk.
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn old_nodes_of_the_same_authority_cannot_join_or_disturb() {
+    let mut cluster = Cluster::start(PROGRAM, Settings::new()).await;
+    let [file, key, rejoin] = ["saved", "ca.key", "rejoin"].map(|name| cluster.directory().join(name));
+    enroll(&cluster, "kept", 1).await;
+    expect_exit(&save(&cluster, 0, &file).await, 0);
+    let layout = cluster.node(0).layout().clone();
+    let authority = fs::read_to_string(layout.dir.join("ca.pem")).expect("the file exists");
+    let options = [("config", layout.config()), ("ca-key", key), ("rejoin-dir", rejoin)];
+    let [config, key, rejoin] = options.map(|(name, path)| format!("--{name}={}", path.display()));
+    let options = [config.as_str(), &key, &rejoin, "--replace"];
+    refused(&snapshot("restore", &file, &options).await, DATA, "a node is running");
+    cluster.node_mut(0).kill().await;
+    let alone: toml::Table = format!("id = 1\naddress = '{}'", layout.peers).parse().expect("the text is TOML");
+    cluster.configure(0, None, |settings| settings.with("cluster.members", vec![toml::Value::Table(alone)]));
+    let report = expect_exit(&snapshot("restore", &file, &options).await, 0);
+    assert!(report.contains("cluster.members lacks them: node-2, node-3."), "{report}");
+    assert_eq!(fs::read_to_string(layout.dir.join("ca.pem")).expect("the file exists"), authority);
+
+    let earlier_log = cluster.node(0).log().len();
+    cluster.node_mut(0).start();
+    let [new, old] = [0, 1].map(|number| cluster.api(number).of_user("wazuh"));
+    for (api, group) in [(&old, "old"), (&new, "new")] {
+        until("the cluster accepts a write", DEADLINE, async || {
+            let response = api.post("/groups", json!({ "group_id": group })).await;
+            if api.get("/groups").await.is_ok_and(|groups| groups.body.to_string().contains(&format!("\"{group}\""))) {
+                return Ok(());
+            }
+            Err(format!("{response:?}"))
+        })
+        .await;
+    }
+    until("an old node has called", DEADLINE, async || {
+        let log = cluster.node(0).log();
+        let has_refused = log.get(earlier_log..).is_some_and(|log| log.contains("connection to the peer port refused"));
+        if has_refused { Ok(()) } else { Err(log) }
+    })
+    .await;
+
+    // Not even an administrator can add an old node that has lost its data and asks to join.
+    cluster.node_mut(2).kill().await;
+    cluster.node(2).wipe();
+    cluster.node_mut(1).kill().await;
+    cluster.configure(2, None, |settings| settings.with("cluster.join", true));
+    cluster.node_mut(2).start();
+    let peers = cluster.node(2).layout().peers;
+    until("the old node listens", DEADLINE, async || {
+        tokio::net::TcpStream::connect(peers).await.map(drop).map_err(|error| error.to_string())
+    })
+    .await;
+    let mut add = Command::new(PROGRAM);
+    add.args(["cluster", "add", "--node=3", "--timeout=5s"]).arg(format!("--peer-address={peers}"));
+    add.arg(format!("--api={}", layout.api)).arg("--ca").arg(cluster.server_certificate());
+    let added = add.env("MUSTER_PASSWORD", PASSWORD).output().await.expect("the program starts");
+    assert!(!added.status.success() && cluster.node_mut(2).has_ended().await.is_none(), "{added:?}");
+
+    let status = new.get("/v1/cluster").await.expect("the node responds");
+    assert_eq!(status.body["members"].as_array().map(Vec::len), Some(1), "{status:?}");
+    assert_eq!(Vec::from_iter(new.texts("/groups", "name").await), ["default", "new"]);
+    assert!(new.texts("/agents", "id").await.contains("001"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

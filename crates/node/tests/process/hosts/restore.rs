@@ -41,6 +41,7 @@ fn three_hosts_are_restored_with_one_command_each() {
         second.kill_at("host restore -y backup", step);
     }
     let output = second.attempt("host restore -y backup").unwrap();
+    assert!(output.contains("Give the new") && output.contains("ca.pem to all clients"), "{output}");
     let commands: Vec<_> = output.lines().filter_map(|line| line.strip_prefix("  muster ")).collect();
     assert_eq!(register(&second, "new"), "100002");
     second.assert_fails(commands[0], "this is the first host");
@@ -60,6 +61,39 @@ fn three_hosts_are_restored_with_one_command_each() {
     assert!(archive.join("data/raft/log").exists() && archive.join("config/ca.key").exists());
     assert!(!archive.join("config/backup.key").exists());
     assert!(!first.path("etc/muster/ca.key").exists());
+}
+
+#[test]
+#[ignore = "slow"]
+fn clients_keep_their_authority_and_old_hosts_must_rejoin() {
+    let [first, second, new] = [1, 2, 3].map(Host::new);
+    let tokens = first.run("host init -y")["tokens"].clone();
+    second.run(&join(&tokens[0]));
+    first.run("api-keys create deploy --allow *:read");
+    first.run("snapshot save backup --unencrypted");
+    for name in ["backup", "etc/muster/ca.pem", "etc/muster/ca.key"] {
+        fs::copy(first.path(name), new.path(name.trim_start_matches("etc/muster/"))).unwrap();
+    }
+    let is_trusted = |host: &Host| {
+        let mut client = new.program(env!("CARGO_BIN_EXE_muster"));
+        client.args(["agents", "list", "--ca", "ca.pem", "--api", &host.address(3)]).output().unwrap().status.success()
+    };
+
+    let output = first.attempt("host restore -y backup --hosts 2").unwrap();
+    let (_, todo) = output.split_once("Still to do:").unwrap();
+    assert!(todo.contains("deploy (user wazuh)") && !todo.contains("ca.pem"), "{output}");
+    assert!(is_trusted(&first));
+    let rejoin = output.lines().find_map(|line| line.strip_prefix("  muster ")).unwrap();
+    second.assert_fails(&rejoin.replace(" --rejoin", " -y"), "add --rejoin");
+    assert!(second.is_running() && votes(&first) == [true]);
+    second.run(&format!("{rejoin} -y"));
+    assert!(is_trusted(&second) && votes(&second).len() == 2);
+
+    new.assert_fails("host restore -y backup --hosts 1 --ca-key backup", "cannot use backup");
+    new.run("host restore -y backup --hosts 1 --ca-key ca.key");
+    assert!(is_trusted(&new));
+    new.run("host restore -y backup --hosts 1 --new-authority");
+    assert!(!is_trusted(&new));
 }
 
 #[test]
