@@ -112,7 +112,7 @@ stress: prepare ## Development: Repeats the tests that match ONLY=TEXT beside a 
 
 # The links in doc comments, the rolling upgrade, the other browser and container tests, the Helm chart, Schemathesis, floods and fuzzing.
 release-check: build doc upgrade ## Release: Runs the tests that CI leaves out.
-	@tools/install-prerequisites --python --faults --console
+	@tools/install-prerequisites --python --faults --console --kubelet
 	CI=true tools/test --release-check
 	CI=true tools/chart kubernetes
 	tools/fuzz short

@@ -1,4 +1,4 @@
-"""A Kubernetes control plane on loopback: etcd, API server, scheduler and controller manager, without a kubelet."""
+"""A Kubernetes control plane on loopback: etcd, API server, scheduler and controller manager."""
 
 import json
 import os
@@ -20,7 +20,7 @@ Object = dict[str, Any]
 DEADLINE = 180
 
 # Without the controller for the life cycle of nodes, machines stay ready without heartbeats.
-CONTROLLERS = "statefulset,garbagecollector,persistentvolume-binder,pvc-protection,serviceaccount,disruption"
+CONTROLLERS = "statefulset,garbagecollector,persistentvolume-binder,pvc-protection,serviceaccount,disruption,endpointslice"
 
 
 class ApiError(Exception):
@@ -54,7 +54,7 @@ class ControlPlane:
         etcd, peer = f"http://127.0.0.1:{client_port}", f"http://127.0.0.1:{peer_port}"
         self._url = f"https://127.0.0.1:{api_port}"
         self._write_credentials()
-        self._spawn(
+        self.spawn(
             Path(os.environ["ETCD"]),
             f"--listen-client-urls={etcd}",
             f"--advertise-client-urls={etcd}",
@@ -64,7 +64,7 @@ class ControlPlane:
             "--unsafe-no-fsync",
         )
         programs = Path(os.environ["KUBERNETES"])
-        self._spawn(
+        self.spawn(
             programs / "kube-apiserver",
             f"--etcd-servers={etcd}",
             "--bind-address=127.0.0.1",
@@ -79,15 +79,25 @@ class ControlPlane:
             "--service-account-key-file=server.key",
             "--service-account-signing-key-file=server.key",
             "--service-cluster-ip-range=10.0.0.0/16",
+            "--kubelet-preferred-address-types=InternalIP",
             "--disable-admission-plugins=TaintNodesByCondition",
         )
         self.until("the API server is ready", self._is_ready)
         common = [f"--kubeconfig={self.kubeconfig}", "--leader-elect=false", "--secure-port=0", "--kube-api-qps=200"]
         # Without a further event, the scheduler would try a refused pod again only after five minutes.
-        self._spawn(programs / "kube-scheduler", *common, "--pod-max-in-unschedulable-pods-duration=5s")
-        self._spawn(
+        self.spawn(programs / "kube-scheduler", *common, "--pod-max-in-unschedulable-pods-duration=5s")
+        self.spawn(
             programs / "kube-controller-manager", *common, f"--controllers={CONTROLLERS}", "--pvclaimbinder-sync-period=1s"
         )
+
+    def spawn(self, program: Path, *arguments: str) -> subprocess.Popen[bytes]:
+        """Starts a process that runs until `stop`."""
+        with (self.directory / f"{program.name}.log").open("w") as log:
+            # etcd reads its options from the environment too.
+            environment = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}
+            process = subprocess.Popen([program, *arguments], cwd=self.directory, env=environment, stdout=log, stderr=log)
+        self._processes[program.name] = process
+        return process
 
     def stop(self) -> None:
         for process in self._processes.values():
@@ -145,10 +155,3 @@ class ControlPlane:
         }
         self.kubeconfig.touch(0o600)
         self.kubeconfig.write_text(json.dumps(config))
-
-    def _spawn(self, program: Path, *arguments: str) -> None:
-        with (self.directory / f"{program.name}.log").open("w") as log:
-            # etcd reads its options from the environment too.
-            self._processes[program.name] = subprocess.Popen(
-                [program, *arguments], cwd=self.directory, env={}, stdout=log, stderr=log
-            )

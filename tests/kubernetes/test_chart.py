@@ -10,6 +10,7 @@ import tomllib
 from control_plane import ControlPlane, Object
 from pod_files import PodFiles
 from release import PODS, Refused, Release, create_storage_class
+from test_pods import PodsTest
 
 CHART = Path(os.environ["CHART"])
 RELEASED_CHART = Path(os.environ["RELEASED_CHART"])
@@ -273,3 +274,4 @@ if __name__ == "__main__":
         unittest.main(verbosity=2)
     finally:
         ChartTest.doClassCleanups()
+        PodsTest.doClassCleanups()
