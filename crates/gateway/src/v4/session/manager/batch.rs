@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use muster_control::{
     AgentId, Change, CloseCause, CloseSession, CloseSessions, CommandKind, Control, Epoch, Evidence, LivenessUpdate,
-    LogIndex, MarkSent, MessageCounter, OpenSession, OpenSessions, Outcome, Probe, Receipt, Receipts, RecordLiveness,
-    Refusal, RefusedAgent, Send, SessionOutcome,
+    LogIndex, MarkSent, MessageCounter, OpenSession, OpenSessions, Outcome, Receipt, Receipts, RecordLiveness, Refusal,
+    RefusedAgent, Send, SessionOutcome,
 };
 use tokio::time::Instant;
 
@@ -23,9 +23,9 @@ const STALE_OPENING: Duration = Duration::from_secs(120);
 /// Most bytes of a batch, unless the cluster accepts less. Larger batches would only delay other changes.
 const BATCH_BYTES: usize = 1 << 20;
 
-/// Most send permits for restarts without markers in one batch. If the node fails between their commit and its writes, the
-/// cluster needs over a minute to prove that these agents have not restarted. A failure can hit two batches, which is below 1 %
-/// of 50,000 agents.
+/// Most send permits for restarts in one batch. One batch is in flight at a time, so a busy cluster sends restarts no faster than
+/// it commits. Without this limit, the evidence for a whole fleet waits for seconds, and agents that move meanwhile skip more message
+/// numbers than their markers cover. The limit also bounds the restarts that a failing node has committed but not written.
 const BATCH_RESTARTS: usize = 240;
 
 /// Upper limit for the bytes of a refused startup in a change.
@@ -113,9 +113,6 @@ impl SessionManager {
                         continue;
                     }
                     UpdateContext::Connection(opening.connection)
-                }
-                Some(AgentUpdate::Send(permit, Some(Probe::Answered(_, Some(_))))) => {
-                    UpdateContext::SendPermit(*permit)
                 }
                 Some(AgentUpdate::Send(permit, _)) => {
                     let command = control.command(permit.command);

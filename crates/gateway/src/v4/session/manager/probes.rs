@@ -38,9 +38,9 @@ const REQUEST_SPACING: Millis = Millis::from_secs(2);
 /// drop a request without a reply if their queue is full. Read `src/client-agent/request.c` of a release before you add it.
 const COUNTABLE_VERSIONS: RangeInclusive<AgentVersion> = AgentVersion::new(4, 4, 0)..=AgentVersion::new(4, 14, 12);
 
-/// Fewest and most markers before a restart. Two cover a lost keepalive and a lost startup. Each marker costs two frames, and
-/// the agent sleeps for 1 s if it cannot write the reply.
-const MARKERS: (u64, u64) = (2, 8);
+/// Fewest and most markers before a restart. Four cover two keepalives to a silent host, and the startup and first keepalive of a
+/// second move. Each marker costs two frames, and the agent sleeps for 1 s if it cannot write the reply.
+const MARKERS: (u64, u64) = (4, 8);
 
 /// Time for which an agent is expected to send events to a failed node. Each of these events needs a further marker.
 const BLIND_SECONDS: u64 = 4;

@@ -25,8 +25,8 @@ fn take_write(sink: &Recorder) -> (usize, String) {
 #[test]
 fn only_known_versions_over_tcp_get_markers() {
     for (version, is_lossy, level, events, expected) in [
-        ("Wazuh v4.4.0", false, FeatureLevel::NEWEST, 0, 2),
-        ("Wazuh v4.14.7", false, FeatureLevel::NEWEST, 3, 5),
+        ("Wazuh v4.4.0", false, FeatureLevel::NEWEST, 0, 4),
+        ("Wazuh v4.14.7", false, FeatureLevel::NEWEST, 3, 7),
         ("Wazuh v4.14.7", false, FeatureLevel::NEWEST, 500, 8),
         ("Wazuh v4.3.11", false, FeatureLevel::NEWEST, 0, 0),
         ("Wazuh v4.14.13", false, FeatureLevel::NEWEST, 0, 0),
