@@ -155,6 +155,7 @@ export interface AgentHistory {
     agent: string;
     complete: boolean;
     connection_closed?: boolean;
+    explanation?: string;
     history: AgentTransition[];
     index: number;
     key_conflict?: KeyConflict;
@@ -341,6 +342,7 @@ export interface AuditRecord {
     more_objects?: number;
     objects?: AuditObject[];
     order?: AuditOrder;
+    parameters?: Record<string, unknown>;
     previous?: string;
     refused: string | null;
     result?: "done" | "partial" | "refused" | "unchanged" | "unknown" | "failed" | "cancelled";
@@ -1864,6 +1866,7 @@ export interface Responses {
     "POST /v1/login/sso/start": SsoAuthorization;
     "GET /v1/maintenance-windows": MaintenanceWindows;
     "GET /v1/notifications": Notifications;
+    "PUT /v1/password": Confirmation;
     "GET /v1/problems": Problems;
     "GET /v1/ruleset": Ruleset;
     "POST /v1/ruleset/changes": RulesetChange;
