@@ -180,6 +180,7 @@ async fn restore(RestoreArgs { file, options, project }: &RestoreArgs) -> anyhow
     project.hand_out()?;
     let mut first = Config::load(&secrets.config(nodes[0]))?;
     (first.cluster.id, first.cluster.join, first.node.data_dir) = (new_cluster_id(), false, project.data_dir(nodes[0]));
+    first.manager = project.manager(nodes[0]);
     let others: Vec<PathBuf> = nodes[1..].iter().map(|number| project.data_dir(*number)).collect();
     let mut report = backup.restore(&first, &others).await.map_err(anyhow::Error::msg)?;
 

@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, ensure};
 use clap::Parser;
 use muster_cli::private_files::create_dir;
+use muster_manager::Home;
 use muster_manager::setup::Account;
 use muster_net::host::{certificate_host, host};
 
@@ -109,6 +110,11 @@ impl Project {
     /// Returns `node.data_dir` of a node, as this process sees it.
     pub(super) fn data_dir(&self, number: usize) -> PathBuf {
         self.volume(number, "data").join("data")
+    }
+
+    /// Returns the manager in the container of a node, if its volumes are mounted.
+    pub(super) fn manager(&self, number: usize) -> Option<Home> {
+        Some(Home::new(self.volume(number, "manager"))).filter(|home| home.client_keys().exists())
     }
 
     /// Returns the public addresses that follow from the options.

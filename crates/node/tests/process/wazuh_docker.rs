@@ -94,6 +94,7 @@ fn installation_of_a_release_keeps_its_secrets_and_backups() {
         let admin = after.0.as_object_mut().expect("services").remove("admin").expect("the service");
         assert_eq!(source_of(&admin, "/state/backups"), "own");
         assert_eq!(source_of(&admin, "/volumes/node-3/data"), "muster-node-3");
+        assert_eq!(source_of(&admin, "/volumes/node-1/manager/etc"), "master-etc");
         for node in NODES {
             after.0[node]["depends_on"].as_object_mut().expect("services").remove("admin").expect("the service");
             let volumes = after.0[node]["volumes"].as_array_mut().expect("volumes");

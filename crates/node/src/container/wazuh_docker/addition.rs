@@ -166,10 +166,16 @@ fn program() -> Value {
     })
 }
 
-/// Returns the mounts that give `admin` the nodes' data and backups. The operator's files may have moved both.
+/// Returns the mounts that give `admin` the nodes' data and backups, and the first manager's agents. From these, a restore learns
+/// the enrollments and removals after the backup. The operator's files may have moved each of them.
 pub(super) fn admin_mounts(layout: Layout, merged: &Model, directory: &Path) -> Vec<String> {
     let data = layout.numbered().map(|(number, node)| (node, DATA, format!("/volumes/node-{number}/data")));
-    let places = data.chain([(layout.nodes[0], BACKUPS, "/state/backups".to_owned())]);
+    let of_first = [
+        (BACKUPS, "/state/backups"),
+        ("/var/ossec/etc", "/volumes/node-1/manager/etc"),
+        ("/var/ossec/queue", "/volumes/node-1/manager/queue"),
+    ];
+    let places = data.chain(of_first.map(|(in_node, in_admin)| (layout.nodes[0], in_node, in_admin.to_owned())));
     let mount = |(node, in_node, in_admin): (&str, &str, String)| {
         let source = merged.service(node).source_of(in_node)?;
         // A relative path stays right if the project is moved.
