@@ -29,7 +29,7 @@ async function findAgent(page: Page, name: string): Promise<void> {
     await page.until(`only the agent ${name}`, row);
     await page.click("link", name);
     await page.sees("Connection history");
-    await page.sees("The agent is registered but has never connected.");
+    await page.sees("has not connected since its registration");
 }
 
 /** The search is literal, and ignores hidden fields. An action on all its results names them. */

@@ -5,26 +5,14 @@ import { rangeOf } from "../src/lib/days";
 import type { Command } from "../src/api/schema";
 import { memberState } from "../src/lib/members";
 import { ago, bytes, count } from "../src/lib/time";
-import { describe, describeGroupChange, isServedByAnyNode, warningsInWords, whyNotActive } from "../src/lib/words";
+import { describe, describeGroupChange, isServedByAnyNode, warningsInWords } from "../src/lib/words";
 
 const NOW = Date.parse("2026-01-02T12:00:00Z");
-const AGENT = { id: "001", name: "web-01", status: "disconnected", node_name: "node-2", disconnection_time: "2026-01-02T11:57:00Z" };
-
-test("each disconnect reason has an explanation", () => {
-    match(whyNotActive({ ...AGENT, status_code: 3 }, undefined, NOW), /shut down cleanly 3 min ago/);
-    match(whyNotActive({ ...AGENT, status_code: 4 }, undefined, NOW), /timed out 3 min ago: node-2 stopped hearing/);
-    match(whyNotActive({ ...AGENT, status_code: 4 }, "connection_lost", NOW), /disconnected 3 min ago: its connection to node-2 closed/);
-    match(whyNotActive({ ...AGENT, status_code: 5 }, undefined, NOW), /node-2 was drained, restarted or went down/);
-    match(whyNotActive({ ...AGENT, status: "pending", status_code: 5 }, "connection_lost"), /connection to node-2 has closed. It stays pending/);
-    match(whyNotActive({ ...AGENT, status: "pending", status_code: 5 }), /Waiting for the agent to fail over/);
-    match(whyNotActive({ ...AGENT, status: "never_connected", status_code: 1 }, undefined, NOW), /version is newer/);
-    equal(whyNotActive({ ...AGENT, status: "active", status_code: 0 }, undefined, NOW), "");
-});
+const AGENT = { id: "001", name: "web-01", status: "disconnected", node_name: "node-2" };
 
 test("any node serves an agent of Wazuh 5.x", () => {
-    const agent = { ...AGENT, node_name: "unknown", version: "Wazuh v5.0.0", status_code: 4 };
+    const agent = { ...AGENT, node_name: "unknown", version: "Wazuh v5.0.0" };
     equal(isServedByAnyNode(agent), true);
-    match(whyNotActive(agent, undefined, NOW), /timed out 3 min ago: no node has heard/);
     equal(isServedByAnyNode({ ...agent, version: "Wazuh v4.14.7" }), false);
     equal(isServedByAnyNode({ ...AGENT, node_name: "unknown" }), false);
     equal(isServedByAnyNode({ ...agent, node_name: "node-1" }), false);

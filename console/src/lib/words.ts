@@ -16,52 +16,6 @@ export function isServedByAnyNode({ node_name: node, version }: Agent): boolean 
     return major >= 5 && (!node || node === "unknown");
 }
 
-/**
- * Returns in one sentence why an agent is not active. An active agent returns an empty text. `reason` is that of the last
- * change of its status.
- */
-export function whyNotActive(agent: Agent, reason?: string, now = Date.now()): string {
-    const node = agent.node_name && agent.node_name !== "unknown" ? agent.node_name : "its node";
-    const since = agent.disconnection_time ? ` ${ago(agent.disconnection_time, now)}` : "";
-    const refusal = refusedStartup(agent.status_code);
-    switch (agent.status) {
-        case "active":
-            return "";
-        case "never_connected":
-            return refusal || "The agent is registered but has never connected. Check that it is running and configured with a node's address.";
-        case "pending":
-            if (agent.status_code === 5 && reason === "connection_lost") return closedInWords(agent);
-            if (agent.status_code === 5) return `${node} was drained, restarted or went down. Waiting for the agent to fail over.`;
-            return refusal || "The agent is connecting, and will become active with its next message.";
-    }
-    switch (agent.status_code) {
-        case 3:
-            return `The agent shut down cleanly${since}: the service or its machine was stopped or restarted.`;
-        case 4:
-            if (reason === "connection_lost") {
-                return `The agent disconnected${since}: its connection to ${node} closed, and it has not reconnected. Check that the machine is up and the agent is running.`;
-            }
-            return isServedByAnyNode(agent)
-                ? `The agent timed out${since}: no node has heard from it. Check the machine and its network.`
-                : `The agent timed out${since}: ${node} stopped hearing from it. Check the machine and the network between them.`;
-        case 5:
-            return `${node} was drained, restarted or went down${since}, and the agent has not connected to another node yet.`;
-        default:
-            return refusal || `The agent's connection to ${node} ended${since}.`;
-    }
-}
-
-/** Explains the status of an agent whose connection has closed, while it may still reconnect. */
-export function closedInWords({ node_name: node, status }: Agent): string {
-    return `The agent's connection to ${node} has closed. It stays ${status} for a short time, in case it reconnects.`;
-}
-
-function refusedStartup(code: number | undefined): string {
-    if (code === 1) return "The agent was rejected because its version is newer than the manager's.";
-    if (code === 2) return "The agent was rejected because it did not report a valid version.";
-    return "";
-}
-
 /** Reasons for the end of a session, as the API names them. */
 const ENDS: Record<string, string> = {
     shutdown: "the agent shut down cleanly",

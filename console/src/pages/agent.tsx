@@ -8,7 +8,7 @@ import type { AgentDelivery } from "../api/schema";
 import { overdueInWords } from "../lib/agents/files";
 import { link } from "../lib/route";
 import { local } from "../lib/time";
-import { closedInWords, isServedByAnyNode, warningsInWords, whyNotActive } from "../lib/words";
+import { isServedByAnyNode, warningsInWords } from "../lib/words";
 import { Actions } from "../ui/actions";
 import { mayChangeRegistration, MoreActions } from "../ui/agents/more_actions";
 import { Deliveries, FactsPanel, GroupsPanel, LabelsPanel, type Props, Timeline } from "../ui/agents/panels";
@@ -52,8 +52,7 @@ export function AgentPage(props: { id: string }): JSX.Element {
 }
 
 function Shown({ agent, facts, deliveries }: Data): JSX.Element {
-    const reason = facts.history?.[facts.history.length - 1]?.reason;
-    const why = facts.connection_closed ? closedInWords(agent) : whyNotActive(agent, reason);
+    const why = agent.status !== "active" || facts.connection_closed ? facts.explanation : "";
     const warnings = [why, ...warningsInWords(facts), overdueInWords(facts)].filter(Boolean);
     const target = { ids: [agent.id], q: "", search: null, label: agent.name };
     const isManager = agent.id === "000";
