@@ -104,18 +104,36 @@ def response(operation: Object, shared: Object) -> str:
     return bare(join("|", types or ["never"]))
 
 
+def query(operation: Object, shared: Object) -> str:
+    """Returns the type of the query parameters, without those that all operations accept."""
+    parameters = [shared[name] for name in operation["parameters"]]
+    own = [it for it in parameters if it["in"] == "query" and it["name"] not in ("pretty", "wait_for_complete")]
+    members = [
+        f"{it['name']}: {bare(type_of(it['schema']))}"
+        if it["required"]
+        else f"{it['name']}?: {bare(type_of(it['schema']))} | undefined"
+        for it in own
+    ]
+    return f"{{ {'; '.join(members)} }}" if members else ""
+
+
 def main(path: str) -> None:
     with open(path, encoding="utf-8") as file:
         document = json.load(file)
     shared = document.get("shared", {})
-    responses = [
-        f'"{method.upper()} {route}": {response(operation, shared)}'
+    operations = {
+        f'"{method.upper()} {route}"': operation
         for route, methods in document["paths"].items()
         for method, operation in methods.items()
-    ]
+    }
+    responses = [f"{name}: {response(operation, shared)}" for name, operation in operations.items()]
+    queries = [f"{name}: {text}" for name, it in operations.items() if " /v1/" in name and (text := query(it, shared))]
     declarations = [declaration(name, schema) for name, schema in document["components"]["schemas"].items()]
-    comment = "/** JSON response of each operation. */\n"
-    print(HEAD, *declarations, comment + interface("Responses", responses), sep="\n\n")
+    tables = [
+        "/** JSON response of each operation. */\n" + interface("Responses", responses),
+        "/** Query parameters of the operations below `/v1` that have any. */\n" + interface("Queries", queries),
+    ]
+    print(HEAD, *declarations, *tables, sep="\n\n")
 
 
 if __name__ == "__main__":

@@ -3,13 +3,10 @@
 import { isLeaderless } from "../lib/health";
 import { RequestCounter } from "../lib/pace";
 import { connection, health, NODES, responded, switchFrom, waitFor } from "./nodes";
-import { type Arguments, methodAndPath, type Operation, type Read, type Write } from "./operations";
+import { type Arguments, methodAndPath, type Operation, type Query, type Read, type Write } from "./operations";
 import { Problem, problemFrom, problemOf, reason } from "./problem";
 import type { Responses } from "./schema";
 import { begin, end, endInAllTabs, remaining, session } from "./session";
-
-type Value = string | number | boolean | undefined;
-type Query = Record<string, Value>;
 
 export interface Options {
     /** Values of the parameters in the path. */
@@ -51,7 +48,7 @@ const NO_QUORUM = "the cluster has no quorum";
 export const requests = new RequestCounter();
 
 export function url(path: string, query: Query = {}): string {
-    const pairs = Object.entries(query).filter(([, value]) => value !== undefined && value !== "");
+    const pairs = Object.entries(query).filter(([, value]) => value !== undefined && String(value) !== "");
     const text = pairs.map(([name, value]) => `${name}=${encodeURIComponent(String(value))}`).join("&");
     return text ? `${path}?${text}` : path;
 }

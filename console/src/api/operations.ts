@@ -1,6 +1,6 @@
-/** Operations of the API by method and path, such as `GET /v1/cluster`. The operation determines the type of the response. */
+/** Operations of the API by method and path, such as `GET /v1/cluster`. The operation determines the types of the query and the response. */
 
-import type { Responses } from "./schema";
+import type { Queries, Responses } from "./schema";
 
 export type Operation = keyof Responses;
 
@@ -13,10 +13,16 @@ type PathParameter<O> = O extends `${string}{${infer Name}}${infer Rest}` ? Name
 
 type PathValues = Record<string, string | number>;
 
-/** Last argument of a request: its options, with a value for each parameter in the path. */
+/** Any query parameters. A list is sent with commas, and an empty value is left out. */
+export type Query = Record<string, string | number | boolean | string[] | undefined>;
+
+/** Query parameters of an operation. Only the operations below `/v1` declare theirs. */
+type QueryOf<O> = O extends keyof Queries ? Queries[O] : O extends `${string} /v1/${string}` ? never : Query;
+
+/** Last argument of a request: its options, with its query and a value for each parameter in the path. */
 export type Arguments<O, Options> = [PathParameter<O>] extends [never]
-    ? [options?: Options & { path?: never }]
-    : [options: Options & { path: Record<PathParameter<O>, string | number> }];
+    ? [options?: Omit<Options, "query"> & { query?: QueryOf<O>; path?: never }]
+    : [options: Omit<Options, "query"> & { query?: QueryOf<O>; path: Record<PathParameter<O>, string | number> }];
 
 /** Returns the method of an operation, and its path with these values. */
 export function methodAndPath(operation: Operation, values: PathValues = {}): { method: string; path: string } {

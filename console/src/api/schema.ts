@@ -1879,3 +1879,41 @@ export interface Responses {
     "POST /v1/token": RenewedToken;
     "GET /v1/watch": never;
 }
+
+/** Query parameters of the operations below `/v1` that have any. */
+export interface Queries {
+    "GET /v1/agents/add-command": { system: "debian" | "rhel" | "macos" | "windows"; groups?: string[] | undefined; name?: string | undefined; addresses?: string[] | undefined; include_password?: boolean | undefined };
+    "GET /v1/agents/labels": { contains?: string | undefined; offset?: number | undefined; limit?: number | undefined };
+    "PUT /v1/agents/reenrollment": { agents_list: string[]; valid_for?: string | undefined; address?: string | undefined };
+    "GET /v1/agents/retention/{group_id}": { offset?: number | undefined; limit?: number | undefined };
+    "PUT /v1/agents/retention/{group_id}": { dry_run?: boolean | undefined; offset?: number | undefined; limit?: number | undefined };
+    "GET /v1/agents/{agent_id}/deliveries": { offset?: number | undefined; limit?: number | undefined };
+    "GET /v1/agents/{agent_id}/history": { at?: string | undefined };
+    "GET /v1/audit": { user?: string | undefined; since?: string | undefined; until?: string | undefined; object?: string | undefined; action?: string[] | undefined; result?: ("done" | "partial" | "refused" | "unchanged" | "unknown" | "failed" | "cancelled")[] | undefined; selector?: "all" | "list" | "group" | "node" | "filter" | undefined; address?: string | undefined; offset?: number | undefined; limit?: number | undefined };
+    "GET /v1/audit/chain": { after?: number | undefined };
+    "PUT /v1/cluster/leader": { from?: number | undefined; to?: number | undefined };
+    "DELETE /v1/cluster/members/{node_id}": { set_at?: number | undefined; discard_events?: boolean | undefined };
+    "PUT /v1/cluster/members/{node_id}": { peer_address: string; set_at?: number | undefined };
+    "PUT /v1/cluster/members/{node_id}/vote": { instead_of?: number | undefined; set_at?: number | undefined; discard_events?: boolean | undefined };
+    "GET /v1/commands": { kind?: "restart" | "reconnect" | "active_response" | "upgrade" | "configuration" | undefined; finished?: boolean | undefined; triggered?: boolean | undefined; offset?: number | undefined; limit?: number | undefined };
+    "POST /v1/commands": { dry_run?: boolean | undefined };
+    "GET /v1/commands/{command_id}": { stage?: ("queued" | "sent" | "acknowledged" | "confirmed" | "failed" | "unproven" | "expired" | "cancelled" | "written" | "held")[] | undefined; agents_list?: string[] | undefined; offset?: number | undefined; limit?: number | undefined };
+    "POST /v1/commands/{command_id}/retry": { dry_run?: boolean | undefined; cancelled?: boolean | undefined; offline?: "fail" | "wait" | undefined; override_windows?: boolean | undefined };
+    "GET /v1/config/export": { only?: ("groups" | "policies" | "roles" | "retention" | "ruleset")[] | undefined; secrets?: boolean | undefined };
+    "GET /v1/group-changes": { group?: string | undefined; offset?: number | undefined; limit?: number | undefined };
+    "PUT /v1/groups/{group_id}/files/{path}": { keep?: boolean | undefined; import?: string | undefined; part?: number | undefined };
+    "GET /v1/groups/{group_id}/rule/preview": { rule?: string | undefined; offset?: number | undefined; limit?: number | undefined };
+    "GET /v1/groups/{group_id}/versions": { offset?: number | undefined; limit?: number | undefined };
+    "POST /v1/groups/{group_id}/versions": { dry_run?: boolean | undefined };
+    "GET /v1/groups/{group_id}/versions/{version_id}/diff": { against?: number | undefined; mask?: boolean | undefined };
+    "POST /v1/groups/{group_id}/versions/{version_id}/restore": { dry_run?: boolean | undefined };
+    "GET /v1/history": { range?: "1h" | "24h" | "30d" | undefined };
+    "POST /v1/import/agents": { import?: string | undefined; part?: number | undefined };
+    "POST /v1/import/security": { import?: string | undefined; part?: number | undefined };
+    "POST /v1/imports/{import}": { parts: number };
+    "GET /v1/notifications": { offset?: number | undefined; limit?: number | undefined };
+    "GET /v1/problems": { offset?: number | undefined; limit?: number | undefined };
+    "POST /v1/ruleset/changes": { import?: string | undefined; parts?: number | undefined };
+    "POST /v1/ruleset/parts": { import: string; part: number };
+    "GET /v1/watch": { from?: number | undefined; kinds?: ("agent" | "session" | "delivery" | "command" | "group" | "node" | "security")[] | undefined; groups?: string[] | undefined; agents?: string[] | undefined };
+}

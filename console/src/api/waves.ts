@@ -19,7 +19,7 @@ export async function readWaves(progress: CommandProgress, signal: AbortSignal):
     const [rest, group] = [waves.slice(1), command.configuration?.group];
     const onlyCanariesStarted = rest.every(({ cells }) => cells.every(({ stage }) => stage === "held" || stage === "cancelled"));
     const [{ deliveries }, agents, members] = await Promise.all([
-        get("GET /v1/commands/{command_id}", { path: { command_id: command.id }, query: { agents_list: ids.join(","), limit: total }, signal }),
+        get("GET /v1/commands/{command_id}", { path: { command_id: command.id }, query: { agents_list: ids, limit: total }, signal }),
         readList("GET /agents", { query: { agents_list: ids.join(","), select: "os.platform" }, signal }),
         group && onlyCanariesStarted && command.outcome !== "succeeded"
             ? readList("GET /agents", { query: { q: equals("group", group), select: "os.platform", distinct: true }, signal })

@@ -4,7 +4,7 @@ import { Component, h } from "preact";
 import { get } from "../api/client";
 import { groupNames } from "../api/lists";
 import { can } from "../api/permissions";
-import type { AddCommand } from "../api/schema";
+import type { AddCommand, Queries } from "../api/schema";
 import { TYPING } from "../lib/pace";
 import { link } from "../lib/route";
 import { Arrivals } from "../ui/add_agent/arrivals";
@@ -13,10 +13,10 @@ import { PageHeader } from "../ui/kit/page_header";
 import { Live } from "../ui/live";
 import { checked, Field, Panel, value, Checkbox } from "../ui/parts";
 
-const SYSTEMS = [["debian", "Debian, Ubuntu"], ["rhel", "RHEL, Amazon Linux"], ["windows", "Windows"], ["macos", "macOS"]];
+const SYSTEMS = [["debian", "Debian, Ubuntu"], ["rhel", "RHEL, Amazon Linux"], ["windows", "Windows"], ["macos", "macOS"]] as const;
 
 interface State {
-    system: string;
+    system: Queries["GET /v1/agents/add-command"]["system"];
     groups: string[];
     name: string;
     addresses: string;
@@ -49,9 +49,9 @@ export class AddAgentPage extends Component<object, State> {
         const { system, groups, name, addresses, includesPassword } = this.state;
         const query = {
             system,
-            groups: groups.join(","),
+            groups,
             name: name.trim(),
-            addresses: addresses.split(/[\s,]+/).filter(Boolean).join(","),
+            addresses: addresses.split(/[\s,]+/).filter(Boolean),
             include_password: includesPassword || undefined,
         };
         return (

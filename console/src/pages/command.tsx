@@ -61,7 +61,7 @@ export class CommandPage extends Component<{ id: string }, State> {
         const { command, reasons } = progress;
         const read = async (stages: string[]) => {
             if (!stages.some((stage) => command.stages[stage] > 0)) return [];
-            return (await get("GET /v1/commands/{command_id}", { path, query: { stage: stages.join(","), limit: SHOWN }, signal })).deliveries;
+            return (await get("GET /v1/commands/{command_id}", { path, query: { stage: stages as Delivery["stage"][], limit: SHOWN }, signal })).deliveries;
         };
         const { stage } = this.state;
         const others = stage ? [stage] : Object.keys(command.stages).filter((name) => !FAILED.includes(name));

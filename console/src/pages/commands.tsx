@@ -17,13 +17,15 @@ import { CommandBadge } from "../ui/rollout/state_badge";
 
 const SHOWN = 100;
 
+const KINDS = ["restart", "reconnect", "upgrade", "configuration", "active_response"] as const;
+
 export class CommandsPage extends Component<object, { kind: string; finished: string; triggered: string }> {
     state = { kind: "", finished: "", triggered: "false" };
 
     render(): JSX.Element {
         const { kind, finished, triggered } = this.state;
-        const load = (signal: AbortSignal) =>
-            get("GET /v1/commands", { query: { kind, finished, triggered, limit: SHOWN }, signal });
+        const query = { kind: KINDS.find((name) => name === kind), finished: finished ? finished === "true" : undefined, triggered: triggered === "true", limit: SHOWN };
+        const load = (signal: AbortSignal) => get("GET /v1/commands", { query, signal });
         const all = { ids: null, q: "", search: null, label: "all agents" };
         return (
             <div>
@@ -33,7 +35,7 @@ export class CommandsPage extends Component<object, { kind: string; finished: st
                 <div class="filters">
                     <select aria-label="Kind" value={kind} onChange={(event) => this.setState({ kind: value(event) })}>
                         <option value="">Kind: any</option>
-                        {["restart", "reconnect", "upgrade", "configuration", "active_response"].map((name) => <option key={name} value={name}>{name.replace("_", " ")}</option>)}
+                        {KINDS.map((name) => <option key={name} value={name}>{name.replace("_", " ")}</option>)}
                     </select>
                     <select aria-label="State" value={finished} onChange={(event) => this.setState({ finished: value(event) })}>
                         <option value="">State: any</option>

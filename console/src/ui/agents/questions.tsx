@@ -31,7 +31,7 @@ export function askRename(agent: Agent): void {
 
 /** `validFor` `0s` withdraws the approval. */
 export async function approve(agent: Agent, validFor: string, address = ""): Promise<void> {
-    changed(await change("PUT /v1/agents/reenrollment", { query: { agents_list: agent.id, valid_for: validFor, address } }));
+    changed(await change("PUT /v1/agents/reenrollment", { query: { agents_list: [agent.id], valid_for: validFor, address } }));
 }
 
 const VALIDITIES = [["1d", "1 day"], ["1h", "1 hour"], ["7d", "7 days"], ["30d", "30 days"]];

@@ -37,7 +37,7 @@ export class NewMember extends Component<{ members: Member[]; close: () => void 
             notify(`Node ${id} is joining as a learner.`);
             if (old) {
                 await this.caughtUp(path.node_id);
-                await change("PUT /v1/cluster/members/{node_id}/vote", { path, query: { instead_of: old } });
+                await change("PUT /v1/cluster/members/{node_id}/vote", { path, query: { instead_of: Number(old) } });
                 notify(`Node ${id} is replacing ${nameIn(this.props.members, Number(old))}.`);
             }
             this.props.close();

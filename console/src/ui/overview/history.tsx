@@ -2,7 +2,7 @@
 
 import { Component, h } from "preact";
 import { get } from "../../api/client";
-import type { FleetHistory } from "../../api/schema";
+import type { FleetHistory, Queries } from "../../api/schema";
 import { link } from "../../lib/route";
 import { count, local, zone } from "../../lib/time";
 import { Tabs } from "../kit/tabs";
@@ -12,7 +12,9 @@ import { HistoryChart } from "./chart";
 import { MarkLegend, MarkList, MarkPins } from "./marks";
 import { amount, type Interval, intervals, type Line, seconds, sum } from "./series";
 
-const RANGES = new Map([["1h", "1 hour"], ["24h", "24 hours"], ["30d", "30 days"]]);
+type Range = NonNullable<Queries["GET /v1/history"]["range"]>;
+
+const RANGES = new Map<Range, string>([["1h", "1 hour"], ["24h", "24 hours"], ["30d", "30 days"]]);
 
 /** A new cluster shows 5 minutes. */
 const FEWEST_BUCKETS = 10;
@@ -35,9 +37,9 @@ interface Shown {
 
 /** Without a known `range`, it shows 24 hours, or the whole history if that is shorter than 1 hour. */
 export function HistoryPanel(props: { range: string | undefined }): JSX.Element {
-    const wanted = props.range && RANGES.has(props.range) ? props.range : undefined;
+    const wanted = [...RANGES.keys()].find((range) => range === props.range);
     const load = async (signal: AbortSignal): Promise<Shown> => {
-        const read = async (range: string) => ({ range, history: await get("GET /v1/history", { query: { range }, signal }) });
+        const read = async (range: Range) => ({ range, history: await get("GET /v1/history", { query: { range }, signal }) });
         const shown = await read(wanted ?? "24h");
         const first = shown.history.buckets.find((bucket) => bucket.counts);
         if (wanted || !first || Date.parse(shown.history.now) - Date.parse(first.at) >= 3_600_000) return shown;

@@ -26,7 +26,7 @@ export function evidenceOf({ stage, reason, answer, silent_daemons: silent }: De
 
 export function EvidenceDialog(props: { command: number; agent: string; close: () => void }): JSX.Element {
     const { command, agent, close } = props;
-    const load = (signal: AbortSignal) => get("GET /v1/commands/{command_id}", { path: { command_id: command }, query: { agents_list: agent }, signal });
+    const load = (signal: AbortSignal) => get("GET /v1/commands/{command_id}", { path: { command_id: command }, query: { agents_list: [agent] }, signal });
     return (
         <Dialog title={`Delivery to agent ${agent}`} close={close}>
             <Live id={agent} kinds={["command"]} about={`"id":${command},`} load={load} render={facts} />

@@ -41,7 +41,7 @@ function RollbackCause({ command, first }: { command: Command; first: Delivery |
 
 /** Stands above the editor while the user corrects the change of this command. */
 export function ReasonToFix({ id }: { id: string }): JSX.Element {
-    const load = (signal: AbortSignal) => get("GET /v1/commands/{command_id}", { path: { command_id: id }, query: { stage: FAILED.join(","), limit: 1 }, signal }).catch(() => null);
+    const load = (signal: AbortSignal) => get("GET /v1/commands/{command_id}", { path: { command_id: id }, query: { stage: FAILED as Delivery["stage"][], limit: 1 }, signal }).catch(() => null);
     const render = ({ found }: { found: CommandDeliveries | null }) => !found?.command.configuration?.rolled_back ? null : (
         <div class="notice bad rollback" role="status">
             <div>
