@@ -30,7 +30,6 @@ mod problem_details;
 pub mod problems;
 pub mod query;
 mod received;
-mod request;
 pub mod ruleset;
 pub mod security;
 mod timestamp;
@@ -38,10 +37,10 @@ pub mod watch;
 pub mod wazuh;
 
 pub use envelope::{Confirmation, Failure, FailureCause, ItemId, Items, ItemsData, Object};
+pub use operation::request::Request;
 pub use operation::{Declaration, HasQuery, Operation, Raw};
 pub use problem_details::{NodeError, ProblemDetails, Retry};
 pub use received::Received;
-pub use request::Request;
 pub use timestamp::ApiTimestamp;
 pub use timestamp::point_in_time::{NotAPointInTime, PointInTime, parse_timestamp, timeframe, timeframe_with_unit};
 

@@ -1,5 +1,7 @@
 //! Declaration of an operation.
 
+pub(crate) mod request;
+
 use std::borrow::Cow;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator};

@@ -1,5 +1,6 @@
 //! Definition of the command line. The doc comments are the `--help` texts.
 
+pub(crate) mod completion;
 #[cfg(test)]
 mod deploy_tests;
 
@@ -30,7 +31,6 @@ use muster_simulator::SimulateArgs;
 use muster_simulator::drill::DrillArgs;
 
 use crate::certs::CertsCommand;
-use crate::completion::{CompletionArgs, ManPagesArgs};
 use crate::container::ContainerCommand;
 use crate::dev::DevArgs;
 use crate::health::HealthArgs;
@@ -41,6 +41,7 @@ use crate::serve::ServeArgs;
 use crate::serve::kept_socket::socket_keeper::KeeperArgs;
 use crate::snapshot::SnapshotCommand;
 use crate::usage;
+use completion::{CompletionArgs, ManPagesArgs};
 
 /// A Raft-replicated control plane for Wazuh 4.x agents.
 #[derive(Debug, Parser)]

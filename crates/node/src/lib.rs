@@ -9,7 +9,6 @@ extern crate muster_cli; // print macros that escape control characters
 mod backup;
 mod certs;
 mod cli;
-mod completion;
 mod config;
 #[cfg_attr(not(test), deny(clippy::disallowed_methods))] // runs as root
 mod container;

@@ -6,7 +6,10 @@
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))] // runs as root
 
 mod data_dir;
+mod manager_agents;
 mod report;
+mod saved_state;
+mod seed;
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -22,9 +25,10 @@ use crate::config::{Config, enrollment_record};
 use crate::failure::{Exit, Failure};
 use crate::manager::safe_input;
 use crate::new_passwords::NewPasswords;
-use crate::snapshot::{self, IdentityArgs, SeedArgs};
 pub(crate) use data_dir::{require_stopped, set_aside};
 pub(crate) use report::{Report, todo_text};
+pub(crate) use saved_state::{IdentityArgs, description, read};
+pub(crate) use seed::SeedArgs;
 
 /// Length of the time in the name of a backup, such as `20270108T171500Z`.
 const TIME_LENGTH: usize = 16;
@@ -79,7 +83,7 @@ impl Backup {
     /// # Errors
     /// Fails if the backup is missing or incomplete, or the identity does not open it.
     pub(crate) fn read(path: &Path, options: &RestoreOptions) -> Result<Self, Failure> {
-        Ok(Self { saved: snapshot::read(path, &options.identity)?, options: options.clone() })
+        Ok(Self { saved: read(path, &options.identity)?, options: options.clone() })
     }
 
     /// Gives the state to the first node of the new cluster, whose configuration already has the new `cluster.id`. The

@@ -9,9 +9,9 @@ use muster_cli::{
     agents, audit, cluster, commands, config, events, export, groups, import, login, problems, ruleset, security,
 };
 
-use crate::cli::{Cli, Command, command_line};
+use crate::cli::{Cli, Command, command_line, completion};
 use crate::failure::{Exit, Failure, PREFIX};
-use crate::{certs, completion, container, dev, health, manager, notify, serve, snapshot, usage};
+use crate::{certs, container, dev, health, manager, notify, serve, snapshot, usage};
 
 /// Runs the program.
 pub fn main() -> ExitCode {

@@ -21,8 +21,7 @@ use super::state::{Request, Stage, Start};
 use crate::certs::{Authority, with_port};
 use crate::config::host_files::{AUTHORITY, AUTHORITY_KEY};
 use crate::failure::{Exit, Failure};
-use crate::restore::{Backup, RestoreOptions, new_cluster_id};
-use crate::snapshot;
+use crate::restore::{Backup, RestoreOptions, description, new_cluster_id};
 
 const RESTORE_STEP: &str = "Start a new cluster from the backup.";
 
@@ -68,7 +67,7 @@ async fn restore(args: &RestoreArgs, mut backup: Backup) -> anyhow::Result<()> {
     let administrator = needs_password.then(verify).transpose().context(
         "the join tokens need an administrator's password from the time of the backup (if it is lost, add --new-passwords)",
     )?;
-    let mut summary = format!("Backup of {}\n\n", snapshot::description(saved, &hash));
+    let mut summary = format!("Backup of {}\n\n", description(saved, &hash));
     if is_same_backup {
         summary += "note: this host was already restored from this backup; if you only need a token, run `muster host token`\n";
     }

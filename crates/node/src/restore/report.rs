@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use muster_raft::ClusterId;
 
 use super::Backup;
-use crate::snapshot::{description, timestamp_text};
+use super::saved_state::{description, timestamp_text};
 
 /// Result of a restore. Its text ends with the operator's tasks.
 pub(crate) struct Report {

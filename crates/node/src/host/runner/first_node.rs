@@ -17,7 +17,7 @@ use crate::host::temporary_node::TemporaryNode;
 use crate::host::{invitation, machine};
 use crate::manager_users::ManagerUsers;
 use crate::new_passwords::PASSWORDS;
-use crate::snapshot::SeedArgs;
+use crate::restore::SeedArgs;
 
 /// Time in which a restored cluster has to create the join tokens.
 const TOKEN_TIMEOUT: Duration = Duration::from_secs(10);

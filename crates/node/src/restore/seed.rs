@@ -1,7 +1,5 @@
 //! Turns a backup into the first state of a new cluster.
 
-#![cfg_attr(not(test), deny(clippy::disallowed_methods))] // runs as root
-
 use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -13,7 +11,7 @@ use muster_manager::setup::Account;
 use muster_raft::{MAX_CLOCK_SKEW, SavedState};
 
 use super::manager_agents::ManagerAgents;
-use super::timestamp_text;
+use super::saved_state::timestamp_text;
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
 use crate::new_passwords::NewPasswords;
