@@ -21,7 +21,7 @@ use super::project::{ADMIN, Project};
 use super::secrets::{BACKUP_KEY, PASSWORD, SERVER_CERTIFICATE, host_name};
 use crate::config::Config;
 use crate::failure::{Exit, Failure, without_prefix};
-use crate::restore::{Backup, RestoreOptions, new_cluster_id, require_stopped};
+use crate::restore::{Backup, RestoreOptions, new_cluster_id, newest_backup, require_stopped};
 
 /// Time for checking the stored login.
 const CHECK_LOGIN_WITHIN: Duration = Duration::from_secs(2);
@@ -171,7 +171,14 @@ async fn restore(RestoreArgs { file, options, project }: &RestoreArgs) -> anyhow
     nodes.iter().try_for_each(|number| require_stopped_node(project, *number))?;
     let mut options = options.clone();
     options.identity.identity = options.identity.identity.or_else(|| key.exists().then_some(key));
-    let backup = Backup::read(file.as_ref().unwrap_or(&project.backups()), &options).map_err(anyhow::Error::msg)?;
+    let file = file.clone().or(newest_backup(&project.backups())?);
+    let file = file.with_context(|| format!("{} has no backup", project.show(project.backups())))?;
+    ensure!(
+        options.identity.identity.is_some() || file.extension().is_none_or(|end| end != "age"),
+        "the backup is encrypted: copy its key to {}",
+        project.show(BACKUP_KEY)
+    );
+    let backup = Backup::read(&file, &options).map_err(anyhow::Error::msg)?;
 
     let has_lost_secrets = !secrets.exist();
     if let Some(recipient) = options.identity.public_key()? {
