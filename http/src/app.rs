@@ -53,6 +53,9 @@ const WATCH_SHARES: usize = 4;
 /// other nodes. Further ones wait.
 const REMOTE_REQUESTS_OF_USER: usize = 64;
 
+/// Memory for all long replies that a node buffers, in bytes. One user may have half of it.
+const REPLY_MEMORY: usize = 64 << 20;
+
 /// Result of any scan.
 type ScanResult = Result<Box<dyn Any + Send>, Problem>;
 
@@ -105,6 +108,8 @@ pub(crate) struct App {
     remote_requests: FairQueue<Option<UserName>>,
     /// Clients that watch changes.
     pub(crate) watchers: Shares,
+    /// Memory for long replies, in bytes.
+    pub(crate) replies: Shares,
     /// Permits for further snapshot downloads.
     pub(crate) saves: Arc<Semaphore>,
     /// Ends responses that have no end, such as watches.
@@ -140,6 +145,7 @@ impl App {
             pinned_views: PinnedViews::default(),
             agent_index: Arc::default(),
             watchers: Shares::new(config.settings.max_watchers, config.settings.max_watchers.div_ceil(WATCH_SHARES)),
+            replies: Shares::new(REPLY_MEMORY, REPLY_MEMORY / 2),
             saves: Arc::new(Semaphore::new(MAX_CONCURRENT_SNAPSHOTS)),
             stopping: CancellationToken::new(),
             upstream,

@@ -78,26 +78,36 @@ pub(super) fn check_keeps_secrets(stored: &[u8], content: &[u8]) -> Result<(), M
 
 /// Masks the credentials in the configuration that an agent reports, or in the rules that a manager lists.
 pub(super) fn mask_configuration(value: &mut Value) {
-    mask_json(value, |name, _| is_secret_name(name), "");
+    mask_json(value, has_secret_name, "");
+}
+
+/// Selects the secrets of agents and of the ruleset for [`mask_json`].
+pub(super) fn has_secret_name(name: &str, _text: &str) -> bool {
+    is_secret_name(name)
 }
 
 /// Masks each text and number that `is_secret` selects by the name of its field and its text. Also masks the secrets inside
-/// other texts, such as commands.
-pub(super) fn mask_json(value: &mut Value, is_secret: fn(&str, &str) -> bool, name: &str) {
+/// other texts, such as commands. Returns whether there was a secret.
+pub(super) fn mask_json(value: &mut Value, is_secret: fn(&str, &str) -> bool, name: &str) -> bool {
     match value {
-        Value::Object(fields) => fields.iter_mut().for_each(|(name, value)| mask_json(value, is_secret, name)),
-        Value::Array(items) => items.iter_mut().for_each(|item| mask_json(item, is_secret, name)),
-        Value::String(text) if !is_value(text) => {}
+        Value::Object(fields) => {
+            fields.iter_mut().fold(false, |found, (name, value)| found | mask_json(value, is_secret, name))
+        }
+        Value::Array(items) => items.iter_mut().fold(false, |found, item| found | mask_json(item, is_secret, name)),
+        Value::String(text) if !is_value(text) => false,
         Value::String(text) if !is_secret(name, text) => mask_text(text),
-        Value::Number(_) if !is_secret(name, "") => {}
-        Value::String(_) | Value::Number(_) => *value = Value::String(MASK.to_owned()),
-        _ => {}
+        Value::Number(_) if !is_secret(name, "") => false,
+        Value::String(_) | Value::Number(_) => {
+            *value = Value::String(MASK.to_owned());
+            true
+        }
+        _ => false,
     }
 }
 
-/// Masks the secrets in a text.
-pub(super) fn mask_text(text: &mut String) {
-    if let Some(masked) = masked(text.as_bytes()) {
-        *text = String::from_utf8_lossy(&masked).into_owned();
-    }
+/// Masks the secrets in a text. Returns whether there was one.
+pub(super) fn mask_text(text: &mut String) -> bool {
+    let Some(masked) = masked(text.as_bytes()) else { return false };
+    *text = String::from_utf8_lossy(&masked).into_owned();
+    true
 }

@@ -92,6 +92,32 @@ impl<'a> Listing<'a> {
         self.0 == FileKind::Lists && self.1 == Subject::Content && control.ruleset_hosts().next().is_some()
     }
 
+    /// Takes a search out of a request whose response is masked, and lets the request ask for all items. The manager would
+    /// search the real values, so a caller could guess a secret letter by letter.
+    ///
+    /// # Errors
+    /// If a parameter is invalid.
+    pub(super) fn take_search(self, request: &mut NodeRequest) -> Result<Option<ObjectList>, Problem> {
+        let raw = request.query.as_deref();
+        // An encoded name could hide a search.
+        let is_search = |(name, _): (&str, &str)| ["search", "q"].contains(&name) || !name.bytes().all(is_word);
+        if self.1 == Subject::Files || !parameters(raw).any(is_search) {
+            return Ok(None);
+        }
+        let mut query = Query::parse(raw)?;
+        // The manager still sorts.
+        query.text("sort", format::ANY)?;
+        let identifying: &[&str] = match self.0 {
+            FileKind::Rules => &[],
+            FileKind::Decoders => &["filename", "position"],
+            FileKind::Lists => &LIST_FIELDS,
+        };
+        let search = ObjectList::take(&mut query, &[])?.always_selecting(identifying);
+        let others = parameters_except(raw, &["search", "q", "select", "distinct", "offset", "limit"]);
+        request.query = Some(format!("{ALL}{others}"));
+        Ok(Some(search))
+    }
+
     /// Returns the response. `node` is the node whose manager is asked.
     ///
     /// # Errors
@@ -232,19 +258,24 @@ impl Reader<'_> {
         Ok(names.into_iter().filter(is_accepted).filter(|name| self.may_read(name)).map(str::to_owned).collect())
     }
 
-    /// Returns the caller's other parameters, each after `&`. An encoded name could hide one of `names`, so it is left out.
     fn parameters_except(&self, names: &[&str]) -> String {
-        let is_kept = |pair: &&str| {
-            let name = pair.split('=').next().unwrap_or_default();
-            !name.is_empty() && name.bytes().all(is_word) && !names.contains(&name)
-        };
-        let pairs = self.request.query.as_deref().unwrap_or_default().split('&').filter(is_kept);
-        pairs.flat_map(|pair| ["&", pair]).collect()
+        parameters_except(self.request.query.as_deref(), names)
     }
 
     async fn ask(&self, target: &str) -> Result<ManagerReply, ManagerError> {
         ask_manager(self.app, self.node, NodeRequest::new("GET", target, &self.request.user)).await
     }
+}
+
+/// Returns the name and the whole text of each parameter, both still encoded.
+fn parameters(query: Option<&str>) -> impl Iterator<Item = (&str, &str)> {
+    query.unwrap_or_default().split('&').map(|pair| (pair.split('=').next().unwrap_or_default(), pair))
+}
+
+/// Returns the other parameters, each after `&`. An encoded name could hide one of `names`, so it is left out.
+pub(super) fn parameters_except(query: Option<&str>, names: &[&str]) -> String {
+    let is_kept = |name: &str| !name.is_empty() && name.bytes().all(is_word) && !names.contains(&name);
+    parameters(query).filter(|(name, _)| is_kept(name)).flat_map(|(_, pair)| ["&", pair]).collect()
 }
 
 fn is_word(byte: u8) -> bool {

@@ -50,7 +50,8 @@ struct Stored {
 impl NodeRequestHandler {
     /// Creates the handler.
     pub(crate) fn new(app: Arc<App>) -> Self {
-        Self { app, stored: Arc::default(), incoming: Arc::default(), memory: ReplyMemory::default() }
+        let memory = ReplyMemory::of(&app);
+        Self { app, stored: Arc::default(), incoming: Arc::default(), memory }
     }
 
     /// Returns the replies that have not expired.

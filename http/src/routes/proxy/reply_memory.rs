@@ -1,4 +1,4 @@
-//! Limits the memory for long replies to other nodes, and for the long bodies of their requests.
+//! Limits the memory for long replies that are masked or go to other nodes, and for the long bodies of their requests.
 
 use axum::body::Body;
 use axum::http::response::Parts;
@@ -6,15 +6,13 @@ use axum::response::Response;
 use bytes::{Bytes, BytesMut};
 use futures_util::TryStreamExt as _;
 
+use crate::app::App;
 use crate::limits::shares::{Reservation, Shares};
 use crate::response::problem::Problem;
 use crate::routes::relay::node_request::PART;
 
 /// Largest reply, in bytes.
 const MAX_REPLY: usize = 16 << 20;
-
-/// Memory for all replies that are longer than one part, in bytes. One user may have half of it.
-const MEMORY: usize = 64 << 20;
 
 /// Reads a whole response that this node has to look into.
 ///
@@ -33,13 +31,11 @@ pub(super) async fn buffered(response: Response) -> Result<(Parts, Bytes), Probl
 #[derive(Clone)]
 pub(super) struct ReplyMemory(Shares);
 
-impl Default for ReplyMemory {
-    fn default() -> Self {
-        Self(Shares::new(MEMORY, MEMORY / 2))
-    }
-}
-
 impl ReplyMemory {
+    pub(super) fn of(app: &App) -> Self {
+        Self(app.replies.clone())
+    }
+
     /// Returns an empty reservation, which grows with a body.
     pub(super) fn reserve(&self, user: &str) -> Option<Reservation> {
         self.0.reserve(user, 0).ok()
@@ -50,14 +46,15 @@ impl ReplyMemory {
     /// # Errors
     /// If the response is too large or incomplete, or if other replies use the memory.
     pub(super) async fn read(&self, user: &str, body: Body) -> Result<(Bytes, Reservation), Problem> {
-        let busy = |_| Problem::unavailable("too many long responses to other nodes in progress");
+        let busy = |_| Problem::unavailable("too many long responses in progress");
         let (mut read, mut memory) = (BytesMut::new(), self.0.reserve(user, 0).map_err(busy)?);
         let mut chunks = body.into_data_stream();
         let interrupted = |_| Problem::unavailable("the response ended too early");
         while let Some(chunk) = chunks.try_next().await.map_err(interrupted)? {
             let length = read.len() + chunk.len();
             if length > MAX_REPLY {
-                let detail = format!("the response is larger than {MAX_REPLY} bytes: ask the node");
+                let detail =
+                    format!("the response is larger than {MAX_REPLY} bytes: ask the node, or select fewer items");
                 return Err(Problem::unavailable(detail));
             }
             if length > PART {
@@ -67,6 +64,20 @@ impl ReplyMemory {
         }
         Ok((read.freeze(), memory))
     }
+}
+
+/// Returns a body that keeps its reservation until the client has received it.
+pub(super) fn reserved(body: Bytes, memory: Reservation) -> Body {
+    struct Reserved {
+        body: Bytes,
+        _memory: Reservation,
+    }
+    impl AsRef<[u8]> for Reserved {
+        fn as_ref(&self) -> &[u8] {
+            &self.body
+        }
+    }
+    Bytes::from_owner(Reserved { body, _memory: memory }).into()
 }
 
 #[cfg(test)]
@@ -80,8 +91,18 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn body_keeps_its_reservation() {
+        let memory = ReplyMemory(Shares::new(MAX_REPLY, MAX_REPLY));
+        let (bytes, reservation) = memory.read("anna", body(MAX_REPLY)).await.unwrap();
+        let held = reserved(bytes, reservation);
+        assert!(memory.read("anna", body(PART + 1)).await.is_err());
+        drop(held);
+        assert_eq!(memory.read("anna", body(PART + 1)).await.unwrap().0.len(), PART + 1);
+    }
+
+    #[tokio::test]
     async fn only_long_replies_count_against_the_memory_limit() {
-        let memory = ReplyMemory::default();
+        let memory = ReplyMemory(Shares::new(4 * MAX_REPLY, 2 * MAX_REPLY));
         let mut held = Vec::new();
         for user in ["anna", "boris"] {
             for _ in 0..2 {

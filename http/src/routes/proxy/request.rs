@@ -12,9 +12,10 @@ use muster_control::{Action, FileKind, LogIndex, Node, Resource};
 use muster_raft::View;
 use tokio::time::Instant;
 
-use super::listings::Listing;
+use super::listings::{Listing, parameters_except};
 use super::local::handle_at;
 use super::permissions::{Place, authorize};
+use super::reply_memory::ReplyMemory;
 use super::routes::ENGINE;
 use super::scan_results::Results;
 use super::{manager_change, scan_results, secrets};
@@ -30,7 +31,7 @@ use crate::response::problem::Problem;
 use crate::routes::agents::runtime_info::check_pair;
 use crate::routes::relay::node_request::NodeRequest;
 use crate::routes::relay::{audit, is_up, manager_node};
-use crate::routes::secrets::SecretAccess;
+use crate::routes::secrets::{SecretAccess, check_keeps_secrets, check_unmasked};
 use crate::routes::security::permission_catalog::Operation;
 use crate::upstream::Unmodified;
 
@@ -111,16 +112,13 @@ pub(super) async fn handle(app: &Arc<App>, caller: &ReadContext, request: Reques
     let results = Results::of(&segments).filter(|_| has_manager);
     if method.is_safe() {
         audit::record_password_read(app, caller, node, &node_request.path).await?;
-        let listing = Listing::of(&segments);
-        let response = match (results, listing) {
-            (Some(results), _) => scan_results::read(app, &caller.view, (results, node), node_request).await?,
-            (_, Some(listing)) => listing.read(app, caller, node, node_request).await?,
-            _ => handle_at(app, node, node_request, index).await?,
+        return match results {
+            Some(results) => scan_results::read(app, &caller.view, (results, node), node_request).await,
+            None => read(app, caller, node, &segments, node_request).await,
         };
-        let is_masked = FileKind::in_folder(segments[0]).is_some_and(|kind| {
-            !SecretAccess::of(caller).includes_ruleset(kind) && !listing.is_some_and(|listing| listing.is_own(control))
-        });
-        return if is_masked { secrets::masked_ruleset(response).await } else { Ok(response) };
+    }
+    if method == Method::PUT && FileKind::in_folder(segments[0]).is_some() {
+        check_overwrite(app, &caller.view, node, &node_request).await.map_err(Problem::before_change)?;
     }
     // A test of rules changes nothing.
     if segments[0] == "logtest" {
@@ -134,6 +132,50 @@ pub(super) async fn handle(app: &Arc<App>, caller: &ReadContext, request: Reques
     nodes.push(node.clone());
     let report = audit::report(&node_request, |action, target| caller.report(action, target));
     manager_change::forward(app, nodes, node_request, report, index).await
+}
+
+/// Returns the response to a read. The ruleset is masked for a caller who may not change it.
+async fn read(
+    app: &Arc<App>,
+    caller: &ReadContext,
+    node: &Node,
+    segments: &[&str],
+    mut request: NodeRequest,
+) -> Result<Response, Problem> {
+    let (view, listing, user) = (&caller.view, Listing::of(segments), request.user.clone());
+    let is_masked = FileKind::in_folder(segments[0]).is_some_and(|kind| {
+        !SecretAccess::of(caller).includes_ruleset(kind) && !listing.is_some_and(|it| it.is_own(&view.control))
+    });
+    let search = match listing {
+        Some(listing) if is_masked => listing.take_search(&mut request)?,
+        _ => None,
+    };
+    let response = match listing {
+        Some(listing) => listing.read(app, caller, node, request).await?,
+        None => handle_at(app, node, request, view.index).await?,
+    };
+    if is_masked { secrets::masked_ruleset(app, view, &user, response, search).await } else { Ok(response) }
+}
+
+/// Refuses an upload that would replace a secret in a manager's ruleset with the mask.
+async fn check_overwrite(app: &Arc<App>, view: &View, node: &Node, upload: &NodeRequest) -> Result<(), Problem> {
+    let (query, body, cost) = (upload.query.as_deref(), upload.body.clone(), App::bytes_cost(upload.body.len()));
+    let has_mask = move |_: &View| Ok(check_unmasked(&body).is_err());
+    if !overwrites(query)? || !app.scan(view.clone(), cost, has_mask).await? {
+        return Ok(());
+    }
+    let target = format!("{}?raw=true{}", upload.path, parameters_except(query, &["overwrite"]));
+    let stored = handle_at(app, node, NodeRequest::new("GET", &target, &upload.user), view.index).await?;
+    // The manager reports a missing file as a failed item, with the status 200.
+    if stored.extensions().get::<Unmodified>().is_none() || !stored.status().is_success() {
+        return Err(Problem::unavailable(
+            "the upload has a masked value, and the manager did not return the current file",
+        ));
+    }
+    let (stored, _memory) = ReplyMemory::of(app).read(&upload.user, stored.into_body()).await?;
+    let (body, cost) = (upload.body.clone(), cost + App::bytes_cost(stored.len()));
+    let check = move |_: &View| check_keeps_secrets(&stored, &body).map_err(|error| Problem::schema(error.to_string()));
+    app.scan(view.clone(), cost, check).await
 }
 
 /// Sends a rule test to the first host whose manager responds. A session exists only in one manager, so all nodes have to

@@ -1,11 +1,17 @@
 //! Masks the secrets in the settings and the ruleset of a manager. The manager shows them to muster, which is an administrator there.
 
+use axum::http::header;
 use axum::response::Response;
+use bytes::Bytes;
 use muster_control::secrets::{self, MASK};
+use muster_raft::View;
+use serde_json::Value;
 
-use super::reply_memory::buffered;
+use super::reply_memory::{ReplyMemory, buffered, reserved};
+use crate::app::App;
+use crate::list::json_objects::ObjectList;
 use crate::response::problem::Problem;
-use crate::routes::secrets::{mask_configuration, mask_json, mask_text};
+use crate::routes::secrets::{has_secret_name, mask_json, mask_text};
 
 /// Parts of the names of options whose values are secrets. Wazuh masks only the cluster key and the enrollment password.
 const SECRET_NAMES: [&str; 6] = ["key", "pass", "secret", "token", "credential", "hook_url"];
@@ -32,25 +38,41 @@ pub(super) async fn masked(response: Response) -> Result<Response, Problem> {
     Ok(Response::from_parts(parts, text.into()))
 }
 
-/// Returns a response with rules, decoders or lists without their secrets. A response that has none stays as it is.
+/// Returns a response with rules, decoders or lists without their secrets. `search` then selects among the masked items.
 ///
 /// # Errors
-/// If it cannot be read.
-pub(super) async fn masked_ruleset(response: Response) -> Result<Response, Problem> {
-    let (parts, body) = buffered(response).await?;
-    let mask = move || {
-        let masked = match serde_json::from_slice::<serde_json::Value>(&body) {
-            Ok(mut json) => {
-                let before = json.to_string();
-                mask_configuration(&mut json);
-                Some(json.to_string()).filter(|after| *after != before).map(String::into_bytes)
-            }
-            Err(_) => secrets::masked(&body),
-        };
-        masked.map_or(body, Into::into)
+/// If it cannot be read, or if the node is busy with other large responses.
+pub(super) async fn masked_ruleset(
+    app: &App,
+    view: &View,
+    user: &str,
+    response: Response,
+    search: Option<ObjectList>,
+) -> Result<Response, Problem> {
+    let (mut parts, body) = response.into_parts();
+    parts.headers.remove(header::CONTENT_LENGTH);
+    let (body, memory) = ReplyMemory::of(app).read(user, body).await?;
+    let cost = App::bytes_cost(body.len());
+    let mask = move |_: &View| Ok(reserved(mask_ruleset(body, search.as_ref())?, memory));
+    Ok(Response::from_parts(parts, app.scan(view.clone(), cost, mask).await?))
+}
+
+/// Without a secret and a search, the body stays as it is.
+fn mask_ruleset(body: Bytes, search: Option<&ObjectList>) -> Result<Bytes, Problem> {
+    let Ok(mut json) = serde_json::from_slice::<Value>(&body) else {
+        return Ok(secrets::masked(&body).map_or(body, Into::into));
     };
-    let body = tokio::task::spawn_blocking(mask).await.map_err(|error| Problem::internal(&error))?;
-    Ok(Response::from_parts(parts, body.into()))
+    if !mask_json(&mut json, has_secret_name, "") && search.is_none() {
+        return Ok(body);
+    }
+    if let Some(search) = search
+        && let Some(Value::Array(items)) = json.pointer_mut("/data/affected_items")
+    {
+        let listed = search.list(std::mem::take(items).into_iter())?;
+        *items = listed.items;
+        json["data"]["total_affected_items"] = Value::from(listed.total);
+    }
+    Ok(json.to_string().into())
 }
 
 fn is_secret(name: &str, text: &str) -> bool {
@@ -127,15 +149,14 @@ mod tests {
         assert_eq!(mask_xml(&xml("a -k b")), xml(MASK));
     }
 
-    #[tokio::test]
-    async fn secrets_in_a_managers_rules_are_masked() {
+    #[test]
+    fn secrets_in_a_managers_rules_are_masked() {
         for (body, expected) in [
             (r#"[{"info": "https://a:b@c"}]"#, r#"[{"info":"https://a:*****@c"}]"#),
             ("<info>https://a:b@c</info>", "<info>https://a:*****@c</info>"),
             (r#"[ {"match": "password"} ]"#, r#"[ {"match": "password"} ]"#),
         ] {
-            let response = masked_ruleset(Response::new(body.into())).await.unwrap();
-            assert_eq!(buffered(response).await.unwrap().1, expected);
+            assert_eq!(mask_ruleset(body.into(), None).unwrap(), expected);
         }
     }
 
