@@ -58,7 +58,7 @@ pub(in crate::routes) async fn change(
 }
 
 /// Returns the caller's user, if the caller has logged in as this user with a password.
-pub(super) fn password_user(caller: &ReadContext) -> Option<&User> {
+fn password_user(caller: &ReadContext) -> Option<&User> {
     let author = caller.author();
     caller.view.control.user(&author.user).filter(|_| author.run_as.is_none() && author.api_key.is_none())
 }
@@ -67,7 +67,7 @@ pub(super) fn password_user(caller: &ReadContext) -> Option<&User> {
 ///
 /// # Errors
 /// If the user has valid keys, and the cluster can take this choice.
-pub(super) fn check_has_no_keys(caller: &ReadContext, user: &User) -> Result<(), Problem> {
+fn check_has_no_keys(caller: &ReadContext, user: &User) -> Result<(), Problem> {
     let control = &caller.view.control;
     let keys = control.security().api_keys().filter(|key| key.owner_id == user.id && control.clock() < key.expires_at);
     let names: Vec<String> = keys.map(|key| key.label.name.to_string()).collect();

@@ -7,7 +7,6 @@ use muster_api::Items;
 use muster_api::wazuh::security::{ChangedUser, NewUser, User};
 use muster_control::{Action, Resource, SecurityChange, UserId, UserName};
 
-use super::own_password::{check_has_no_keys, password_user};
 use super::{change_one, named};
 use crate::app::App;
 use crate::extract::body::{Json, NoBody};
@@ -55,12 +54,8 @@ pub(in crate::routes) async fn change(
 ) -> Result<ApiResponse<Items<User>>, Problem> {
     let user = UserId::new(number);
     let password = named(&app, &writer, password, ObjectKind::User.id(number)).await?;
-    let caller = writer.read(&app).await?;
-    caller.authorize(Action::SecurityUpdate, Resource::User(user))?;
+    writer.authorize(&app, Action::SecurityUpdate, Resource::User(user)).await?;
     check_password(&password)?;
-    if let Some(own) = password_user(&caller).filter(|own| own.id == user) {
-        check_has_no_keys(&caller, own)?;
-    }
     let change = SecurityChange::SetPassword(user, app.hash(password).await?);
     // With an idempotency key, the log contains a checksum of the request. It must not reveal the password. Without the
     // password, a second change would look like a repetition of the first one, and have no effect.

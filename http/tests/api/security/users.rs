@@ -153,16 +153,21 @@ async fn own_new_password_needs_a_choice_about_api_keys() {
         let server = Server::start().await;
         let (_, key) = server.api_key("deploy", "1d", json!({"actions": ["*:*"]})).await;
         let mut body = json!({"current_password": USER.1, "new_password": PASSWORD});
-        for (line, body) in
-            [("PUT /v1/password", body.clone()), ("PUT /security/users/1", json!({"password": PASSWORD}))]
-        {
-            let response = server.send_json(line, body).await;
-            assert!(response.status == 409 && response.text.contains("deploy"), "{line}: {response:?}");
-        }
+        let response = server.send_json("PUT /v1/password", body.clone()).await;
+        assert!(response.status == 409 && response.text.contains("deploy"), "{response:?}");
         body["keep_api_keys"] = json!(keeps);
         assert_eq!(server.send_json_as(&key, "PUT /v1/password", body.clone()).await.status, 403);
         assert_eq!(server.send_json("PUT /v1/password", body).await.status, 200);
         assert_eq!(server.send_as(&key, "GET /agents").await.status, status);
         server.stop().await;
     }
+}
+
+#[tokio::test]
+async fn own_new_password_through_the_wazuh_api_keeps_api_keys() {
+    let server = Server::start().await;
+    let (_, key) = server.api_key("deploy", "1d", json!({"actions": ["*:*"]})).await;
+    assert_eq!(server.send_json("PUT /security/users/1", json!({"password": PASSWORD})).await.status, 200);
+    assert_eq!(server.send_as(&key, "GET /agents").await.status, 200);
+    server.stop().await;
 }
