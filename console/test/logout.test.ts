@@ -45,3 +45,31 @@ test("a cancelled task neither waits nor sends requests", async () => {
     deepEqual(ends.map(({ status }) => status), ["rejected", "rejected"]);
     deepEqual(requests.filter((request) => request.startsWith("GET")), []);
 });
+
+test("a renewal needs the lock, and is not repeated after a final refusal", async () => {
+    const { read, session } = await import("../src/api/session");
+    const { renewSession } = await import("../src/api/client");
+    let tick = async () => {};
+    let lock: object | null = null;
+    let refusal: object = { detail: "the provider is down", error: 4000 };
+    let renewals = 0;
+    const globals = {
+        setInterval: (callback: typeof tick) => (tick = callback),
+        navigator: { locks: { request: (_name: string, _options: object, run: (lock: object | null) => unknown) => run(lock) } },
+        async fetch() {
+            renewals += 1;
+            return new Response(JSON.stringify(refusal), { status: 403 });
+        },
+    };
+    for (const [name, value] of Object.entries(globals)) Object.defineProperty(globalThis, name, { value });
+    session.set(read(`header.${btoa(JSON.stringify({ sub: "ops", nbf: 0, exp: 900 }))}.signature`, Date.now() - 700_000));
+    renewSession();
+    await tick();
+    equal(renewals, 0);
+    lock = {};
+    await tick();
+    refusal = { detail: "log in again" };
+    await tick();
+    await tick();
+    equal(renewals, 2);
+});

@@ -6,7 +6,7 @@ import { connection, health, NODES, responded, switchFrom, waitFor } from "./nod
 import { type Arguments, methodAndPath, type Operation, type Query, type Read, type Write } from "./operations";
 import { Problem, problemFrom, problemOf, reason } from "./problem";
 import type { Responses } from "./schema";
-import { begin, end, endInAllTabs, remaining, session } from "./session";
+import { begin, end, endInAllTabs, remaining, type Session, session } from "./session";
 
 export interface Options {
     /** Values of the parameters in the path. */
@@ -292,24 +292,30 @@ export function logOut(): void {
     change("DELETE /v1/token", { headers }).catch((error) => console.debug("the login was not ended", reason(error)));
 }
 
-/** Renews the token when a third of its lifetime is left. */
+/**
+ * Renews the token when a third of its lifetime is left. Only one tab does so at a time, because an identity provider may
+ * end a login if it gets a refresh token twice.
+ */
 export function renewSession(): void {
-    let isBusy = false;
-    setInterval(async () => {
+    let refused = "";
+    const isDue = (current: Session | null): current is Session =>
+        !!current && current.token !== refused && remaining(current) <= (current.until - current.from) / 3;
+    const renew = async (lock: Lock | null) => {
         const current = session.value;
-        if (!current || isBusy) return;
-        const left = remaining(current);
-        if (left <= 0) return end();
-        if (left > (current.until - current.from) / 3) return;
-        isBusy = true;
+        if (!lock || !isDue(current)) return;
         try {
             const renewed = await change("POST /v1/token");
             if (session.value) begin(renewed.token);
+            // The other tabs must receive the new token before they can get the lock.
+            await sleep(1_000);
         } catch (error) {
-            // After the longest session, the user has to log in again. Until the token expires, the page works.
+            // A refusal without a code is final, so the user has to log in again. Until the token expires, the page works.
+            if (error instanceof Problem && error.status === 403 && !error.code) refused = current.token;
             console.debug("the token was not renewed", reason(error));
-        } finally {
-            isBusy = false;
         }
+    };
+    setInterval(async () => {
+        if (session.value && remaining(session.value) <= 0) end();
+        else if (isDue(session.value)) await navigator.locks.request("muster-renewal", { ifAvailable: true }, renew);
     }, 5_000);
 }

@@ -217,7 +217,7 @@ impl Problem {
     }
 
     /// The token cannot be renewed.
-    pub(crate) fn not_renewable(detail: &'static str) -> Self {
+    pub(crate) fn not_renewable(detail: impl Into<String>) -> Self {
         Self::new(ProblemKind::Denied, None, detail)
     }
 

@@ -14,6 +14,16 @@ pub trait Frontend {
     /// Receives each new token, for example to store it for the next process.
     fn token_changed(&mut self, _token: &str) {}
 
+    /// Returns the file that the client locks during a renewal, if other processes renew the same login.
+    fn renewal_lock(&self) -> Option<std::fs::File> {
+        None
+    }
+
+    /// Returns the newest token that a process has stored for the login. The client calls this method under the lock.
+    fn stored_token(&self) -> Option<String> {
+        None
+    }
+
     /// Returns the text that the client appends to the message of an error, with its separator.
     fn hint(&self, _hint: Hint) -> &'static str {
         ""

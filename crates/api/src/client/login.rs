@@ -1,5 +1,6 @@
 //! Login of a client, and the renewal of its token.
 
+use std::fs::{File, TryLockError};
 use std::time::{Duration, Instant};
 
 use anyhow::bail;
@@ -12,6 +13,9 @@ use crate::wazuh::login::LogIn;
 
 /// Interval at which [`Client::keep_login`] renews a stored token. Tokens are valid for 15 minutes by default.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(300);
+
+/// Time for which a client waits for the renewal of another process, which may be suspended.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Error for a login that the cluster has refused.
 #[derive(Debug, thiserror::Error)]
@@ -71,6 +75,17 @@ impl<F: Frontend> Client<F> {
     /// Gets a new token for the login. If the cluster refuses this, the current token stays in use until it expires.
     async fn renew_token(&mut self, deadline: Instant) -> anyhow::Result<()> {
         self.renewed_at = Some(Instant::now());
+        // A token of single sign-on contains a refresh token, and a provider may end the login if it gets one twice.
+        let lock = self.frontend.renewal_lock();
+        if let Some(file) = &lock {
+            let is_free = wait_for_lock(file, LOCK_TIMEOUT).await;
+            if let Some(token) = self.frontend.stored_token() {
+                self.token = token;
+            }
+            if !is_free {
+                return Ok(());
+            }
+        }
         let request = RenewToken::request();
         match self.send_until(deadline, &request, None, read).await {
             Ok(response) => {
@@ -114,6 +129,18 @@ impl<F: Frontend> Client<F> {
     }
 }
 
+/// Locks a file until it is closed. Returns `false` if another process still holds the lock after `timeout`.
+async fn wait_for_lock(file: &File, timeout: Duration) -> bool {
+    let deadline = Instant::now() + timeout;
+    while matches!(file.try_lock(), Err(TryLockError::WouldBlock)) {
+        if Instant::now() >= deadline {
+            return false;
+        }
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    true
+}
+
 /// Returns whether the cluster refused a request. Without a majority, it can process none.
 fn is_refused(error: &anyhow::Error) -> bool {
     error.downcast_ref::<Refusal>().is_some_and(|refusal| refusal.status != StatusCode::SERVICE_UNAVAILABLE)
@@ -122,6 +149,16 @@ fn is_refused(error: &anyhow::Error) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn only_one_client_holds_the_renewal_lock() {
+        let open = || File::open(std::env::current_exe().unwrap()).unwrap();
+        let (first, second) = (open(), open());
+        assert!(wait_for_lock(&first, Duration::ZERO).await);
+        assert!(!wait_for_lock(&second, Duration::from_millis(50)).await);
+        drop(first);
+        assert!(wait_for_lock(&second, LOCK_TIMEOUT).await);
+    }
 
     #[test]
     fn a_login_without_a_majority_fails_at_once() {

@@ -84,6 +84,16 @@ impl SavedLogin {
         }
     }
 
+    /// Opens the file that commands lock while they renew this login. The login's own file is replaced by each write.
+    pub(crate) fn lock_file(&self) -> Option<fs::File> {
+        fs::File::create(self.context.path().ok()?.with_extension("lock")).ok()
+    }
+
+    /// Returns the token that the file has now, unless the user has logged out or used another login meanwhile.
+    pub(crate) fn stored_token(&self) -> Option<String> {
+        Self::load(&self.context).ok()?.filter(|stored| self.is_same(stored)).map(|stored| stored.token)
+    }
+
     /// Returns whether a URL is that of a node. No other server may get the token.
     pub fn has_node(&self, url: &str) -> bool {
         let url = Url::parse(url).ok();

@@ -74,6 +74,16 @@ impl Frontend for Session {
         }
     }
 
+    /// Only single sign-on needs the lock. A login with a password would hold it during a prompt.
+    fn renewal_lock(&self) -> Option<std::fs::File> {
+        let is_shared = is_sso_user(&self.credentials.user) && self.credentials.token.is_none();
+        self.saved.as_ref().filter(|_| is_shared)?.lock_file()
+    }
+
+    fn stored_token(&self) -> Option<String> {
+        self.saved.as_ref()?.stored_token()
+    }
+
     fn hint(&self, hint: Hint) -> &'static str {
         match hint {
             Hint::WrongPassword if self.has_outer_space => "; it begins or ends with a space, check the password file",

@@ -51,7 +51,10 @@ impl Tokens {
         }
         let keys = self.keys(control)?;
         let refresh_token = claims.sso_refresh.as_deref().and_then(|sealed| keys.open(sealed)).ok_or_else(|| {
-            Problem::not_renewable("the provider has sent no refresh token: add offline_access to api.oidc.scopes")
+            Problem::not_renewable(
+                "log in again: this login has no refresh token. If a new login has none either, add offline_access to \
+                 api.oidc.scopes",
+            )
         })?;
         let next = ask_provider(refresh_token).await?;
         self.extend(control, Claims { sso_refresh: Some(keys.seal(&next)?), ..claims.clone() }, now)

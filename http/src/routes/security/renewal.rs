@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use axum::Extension;
 use axum::extract::State;
 use muster_api::Confirmation;
 use muster_api::security::RenewedToken;
@@ -12,14 +13,17 @@ use crate::app::App;
 use crate::extract::body::NoBody;
 use crate::extract::read_context::ReadContext;
 use crate::extract::write_context::WriteContext;
+use crate::limits::login_throttle::Login;
 use crate::request::params::{NoParams, Params};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
+use crate::server::open_request::OpenRequest;
 
 /// Returns a new token for the caller's login.
 pub(in crate::routes) async fn renew(
     caller: ReadContext,
     State(app): State<Arc<App>>,
+    Extension(open): Extension<OpenRequest>,
     _: Params<NoParams>,
     _: NoBody,
 ) -> Result<ApiResponse<RenewedToken>, Problem> {
@@ -29,7 +33,8 @@ pub(in crate::routes) async fn renew(
     let subject = control.user(&author.user).and_then(|user| user.sso_subject.as_ref());
     let token = match (&app.config().oidc, subject, &author.run_as) {
         (Some(oidc), Some(subject), Some(roles)) => {
-            let ask_provider = |refresh_token| sso::confirm(&app, subject, roles, refresh_token);
+            let login = Login::new(open.connection().address(), Some(author.user.clone()));
+            let ask_provider = |refresh_token| sso::confirm(&app, &caller.view, &login, subject, roles, refresh_token);
             app.tokens.renew_sso(control, caller.claims(), now, oidc.settings.login_lifetime, ask_provider).await
         }
         _ => app.tokens.renew(control, caller.claims(), now),

@@ -168,27 +168,51 @@ async fn issue(app: &App, person: &Person, refresh_token: Option<String>) -> Res
 
 /// Asks the provider whether a person still gets the roles of a login. Returns the next refresh token.
 ///
+/// A renewal has the limits of a login. The roles come from the caller's `view`, because the provider may accept a refresh
+/// token only once, and a failure of a second read would lose the next one.
+///
 /// # Errors
-/// If the provider does not confirm this. The status is 403, so that clients use their token until it expires.
+/// If the provider does not confirm this. The status is 403, so that clients use their token until it expires. A refusal
+/// without an error code is final.
 pub(super) async fn confirm(
     app: &App,
+    view: &View,
+    login: &Login,
     subject: &ShortText,
     roles: &[RoleId],
     refresh_token: String,
 ) -> Result<String, Problem> {
-    let refreshed = provider(app)?.refresh(refresh_token).await;
-    let (person, next) = refreshed.map_err(|error| Problem::forbidden(error.to_string()))?;
-    if let Some(person) = person
-        && (person.subject != *subject || current_roles(app, &person).await?.1 != roles)
-    {
-        return Err(Problem::not_renewable("your roles have changed at the identity provider: log in again"));
+    let provider = provider(app)?;
+    admit(app, login)?;
+    let result = match provider.refresh(refresh_token).await {
+        Ok((None, next)) => Ok(next),
+        Ok((Some(person), next)) => match roles_in(app, view, &person).await {
+            Ok(current) if person.subject == *subject && current == roles => Ok(next),
+            Ok(_) => Err(Problem::not_renewable("your roles have changed at the identity provider: log in again")),
+            Err(problem) => Err(Problem::not_renewable(problem.detail().to_owned())),
+        },
+        Err(error @ SsoError::Unavailable(_)) => {
+            app.throttle.take_back(login); // not the client's fault
+            return Err(Problem::forbidden(error.to_string()));
+        }
+        Err(error) => Err(Problem::not_renewable(error.to_string())),
+    };
+    match &result {
+        Ok(_) => app.throttle.succeeded(login, Instant::now()),
+        Err(_) => app.throttle.failed(login, Instant::now()),
     }
-    Ok(next)
+    result
 }
 
-/// Returns the current state, and the roles of the person in it. A person without roles is refused.
+/// Returns the current state, and the roles of the person in it.
 async fn current_roles(app: &App, person: &Person) -> Result<(View, Vec<RoleId>), Problem> {
     let view = with_lasting_key(app.replica(), app.read(Consistency::Linearizable).await?).await;
+    let roles = roles_in(app, &view, person).await?;
+    Ok((view, roles))
+}
+
+/// Returns the roles of a person. A person without roles is refused.
+async fn roles_in(app: &App, view: &View, person: &Person) -> Result<Vec<RoleId>, Problem> {
     let (person, until) = (person.clone(), Instant::now() + app.settings().request_timeout);
     let read = move |view: &View| {
         let security = view.control.security();
@@ -202,8 +226,7 @@ async fn current_roles(app: &App, person: &Person) -> Result<(View, Vec<RoleId>)
         }
         Ok(roles)
     };
-    let roles = app.scan(view.clone(), usize::MAX, read).await?;
-    Ok((view, roles))
+    app.scan(view.clone(), usize::MAX, read).await
 }
 
 async fn add_user(app: &App, person: &Person) -> Result<(), Problem> {
