@@ -65,26 +65,47 @@ pub(super) async fn wait() -> Result<(), Failure> {
         if lock.try_lock().is_ok() {
             // The check locks the database, which `muster snapshot salvage` needs. A restore replaces the directory.
             let inode = state.metadata().ok().map(|directory| directory.ino());
-            if inode != checked && muster_raft::cluster_of(&state).as_deref() == Some(cluster.as_str()) {
-                eprintln!("this pod has the state of the cluster {cluster}");
-                return Ok(());
+            if inode != checked
+                && let Some(found) = muster_raft::cluster_of(&state)
+            {
+                if found == cluster.as_str() {
+                    eprintln!("this pod has the state of the cluster {cluster}");
+                    return Ok(());
+                }
+                checked = inode;
             }
-            checked = inode;
             lock.unlock().map_err(other)?;
         }
         tokio::select! {
             caller = &mut called => {
                 eprintln!("node {} has the state of the cluster {cluster}", caller?);
                 lock.lock().map_err(other)?;
-                if let Some(archive) = set_aside(&config.node.data_dir)? {
-                    eprintln!("the previous state is in {}", archive.display());
-                }
-                return Ok(());
+                return rejoin(config);
             }
             () = stop.cancelled() => return Err(Failure::message(Exit::Other, "stopped before a restore")),
             () = tokio::time::sleep(INTERVAL) => {}
         }
     }
+}
+
+/// Sets the state of another cluster aside. An unreadable state stays, because it may belong to the running cluster.
+fn rejoin(config: &Config) -> Result<(), Failure> {
+    let state = config.node.replica_dir();
+    match muster_raft::cluster_of(&state) {
+        Some(found) if found == config.cluster.id.as_str() => return Ok(()),
+        None if muster_raft::has_data(&state) => {
+            let why = format!(
+                "{} is unreadable; if this repeats, delete the data claim of this pod, and the pod",
+                state.display()
+            );
+            return Err(Failure::message(Exit::Data, why));
+        }
+        Some(_) | None => {}
+    }
+    if let Some(archive) = set_aside(&config.node.data_dir)? {
+        eprintln!("the previous state is in {}", archive.display());
+    }
+    Ok(())
 }
 
 /// Opens the directory of the configuration. Its lock keeps the two commands apart.
@@ -102,4 +123,21 @@ fn peer_tls(config: &Config) -> anyhow::Result<PeerTls> {
 
 fn other(error: impl Into<anyhow::Error>) -> Failure {
     Failure::new(Exit::Other, error)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::MINIMAL;
+
+    #[test]
+    fn unreadable_state_is_not_set_aside() {
+        let directory = tempfile::tempdir().unwrap();
+        let config = Config::parse(MINIMAL, &directory.path().join("muster.toml")).unwrap();
+        rejoin(&config).unwrap();
+        let seed = config.node.replica_dir().join("beginning");
+        std::fs::create_dir_all(config.node.replica_dir()).unwrap();
+        std::fs::write(&seed, "damaged").unwrap();
+        assert!(rejoin(&config).unwrap_err().to_string().contains("is unreadable") && seed.exists());
+    }
 }

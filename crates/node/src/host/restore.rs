@@ -53,7 +53,12 @@ async fn restore(args: &RestoreArgs, mut backup: Backup) -> anyhow::Result<()> {
     let InitArgs { hosts, draft, .. } = &args.init;
     let machine = Machine::lock(&draft.machine).await?;
     let (mut journal, hash) = (Journal::read(&machine)?, hex::encode(saved.view.state_hash()));
-    let source = Some(format!("{hash} {}", seed.fingerprint()));
+    let authority = match &args.ca_key {
+        Some(key) => format!(" with the key {}", key.display()),
+        None if args.options.new_authority => " with a new authority".to_owned(),
+        None => String::new(),
+    };
+    let source = Some(format!("{hash} {}{authority}", seed.fingerprint()));
     let is_same_backup = journal.backup == source;
     let start = journal.state.admit(journal.origin(), Request::Restore { is_same_backup }).map_err(Error::msg)?;
     ensure!(

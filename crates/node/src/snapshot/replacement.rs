@@ -178,9 +178,9 @@ impl Identity {
         for (target, text) in
             [(&peers.ca, &self.authority), (&peers.key, &self.key), (&peers.certificate, &self.certificate)]
         {
-            overwrite(target, text.as_bytes(), path)?;
+            overwrite(target, text.as_bytes(), path, &self.cluster)?;
         }
-        overwrite(path, &file.into_bytes(), path)
+        overwrite(path, &file.into_bytes(), path, &self.cluster)
     }
 }
 
@@ -198,11 +198,17 @@ fn save_authority(authority: &Authority, directory: &Path, config: &Config) -> a
     safe_fs::create_dir(directory, 0o700)?;
     safe_fs::write_private(&directory.join(AUTHORITY_KEY), authority.key().as_bytes())?;
     safe_fs::write_private(&directory.join(AUTHORITY), authority.certificate().as_bytes())?;
-    config.peers.ca_key.iter().try_for_each(|key| overwrite(key, authority.key().as_bytes(), &config.peers.key))
+    let Some(key) = &config.peers.ca_key else { return Ok(()) };
+    overwrite(key, authority.key().as_bytes(), &config.peers.key, config.cluster.id.as_str())
 }
 
 /// Replaces a file, which keeps its owner and mode. A missing file gets those of `model`, without access for others.
-fn overwrite(path: &Path, content: &[u8], model: &Path) -> anyhow::Result<()> {
+///
+/// The previous content stays in `NAME.before-CLUSTER`. It does not go to the data directory, whose user must not get `ca.key`.
+fn overwrite(path: &Path, content: &[u8], model: &Path, cluster: &str) -> anyhow::Result<()> {
+    if let Some(previous) = safe_fs::read_optional(path)?.filter(|previous| previous != content) {
+        safe_fs::write_private(&absolute(path)?.with_added_extension(format!("before-{cluster}")), &previous)?;
+    }
     let of_model = |_| Attributes::read(model).map(|found| Attributes { mode: found.mode & 0o660, ..found });
     let attributes = Attributes::read(path).or_else(of_model)?;
     Ok(safe_fs::write(&safe_fs::resolve(path)?, content, attributes)?)
@@ -214,4 +220,21 @@ fn usage(error: anyhow::Error) -> Failure {
 
 fn other(error: impl Into<anyhow::Error>) -> Failure {
     Failure::new(Exit::Other, error)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn replaced_file_stays_also_after_a_repeat() {
+        let directory = tempfile::tempdir().unwrap();
+        let key = directory.path().join("ca.key");
+        std::fs::write(&key, "old").unwrap();
+        for _ in 0..2 {
+            overwrite(&key, b"new", &key, "two").unwrap();
+        }
+        let read = |name: &str| std::fs::read_to_string(directory.path().join(name)).unwrap();
+        assert_eq!(["ca.key", "ca.key.before-two"].map(read), ["new", "old"]);
+    }
 }
