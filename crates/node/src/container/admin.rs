@@ -23,8 +23,8 @@ use crate::config::Config;
 use crate::failure::{Exit, Failure, without_prefix};
 use crate::restore::{Backup, RestoreOptions, new_cluster_id, newest_backup, require_stopped};
 
-/// Time for checking the stored login.
-const CHECK_LOGIN_WITHIN: Duration = Duration::from_secs(2);
+/// Time for checking the stored login, or whether a node runs.
+const CHECK_WITHIN: Duration = Duration::from_secs(2);
 
 /// Time for a new login. Without a quorum it fails, and commands that need no quorum use the stored login.
 const LOG_IN_WITHIN: Duration = Duration::from_secs(10);
@@ -212,13 +212,17 @@ async fn replace(project: &Project, service: &str) -> anyhow::Result<()> {
     require_originals(project)?;
     ensure!(project.services.len() > 1, "the only node cannot be replaced: restore a backup with `{ADMIN} restore`");
     require_stopped_node(project, number)?;
+    let is_local = project.local_nodes()?.contains(&number);
+    if !is_local {
+        let connection = timeout(CHECK_WITHIN, TcpStream::connect((host_name(number), 1516))).await;
+        ensure!(!matches!(connection, Ok(Ok(_))), "{service} is running: on its machine, run `docker compose stop`");
+    }
     let key = secrets.authority_key()?;
     ensure!(key.exists(), "the new node needs a certificate: put {} back", project.show(&key));
     let old = Settings::read(&secrets.config(number))?.node_id()?.to_string();
     log_in(project).await;
     // A dead node counts with the spool of its last report, so its removal would be refused for ever.
     call(&["cluster", "remove", "--node", &old, "--yes", "--discard-events"]).await?;
-    let is_local = project.local_nodes()?.contains(&number);
     if is_local {
         project.empty(number)?;
     }
@@ -272,8 +276,8 @@ fn rejoin(project: &Project, service: &str) -> anyhow::Result<()> {
     let state = config.node.replica_dir();
     let present = project.node_user.run(|| muster_raft::cluster_of(&state))?;
     ensure!(
-        config.cluster.join || present.as_deref() != Some(config.cluster.id.as_str()),
-        "{service} already has the data of the cluster {}; after a restore on another machine, copy the new secrets first",
+        project.is_replaced(number)? || present.as_deref() != Some(config.cluster.id.as_str()),
+        "{service} already has the data of the cluster {}; after a restore or replacement, copy the new secrets first",
         config.cluster.id
     );
     project.empty(number)?;
@@ -296,7 +300,7 @@ fn require_stopped_node(project: &Project, number: usize) -> anyhow::Result<()> 
 
 /// Makes sure that the stored login works, if that is possible.
 async fn log_in(project: &Project) {
-    if timeout(CHECK_LOGIN_WITHIN, muster().arg("whoami").output())
+    if timeout(CHECK_WITHIN, muster().arg("whoami").output())
         .await
         .is_ok_and(|it| it.is_ok_and(|it| it.status.success()))
     {

@@ -54,6 +54,12 @@ pub(super) fn give(path: &Path, owner: &Account) -> anyhow::Result<()> {
     walk(path)?.iter().try_for_each(|path| give_alone(path, owner))
 }
 
+/// Like [`give`], for a folder in which a running process of that user could replace a subfolder with a link.
+pub(super) fn give_one_level(folder: &Path, owner: &Account) -> anyhow::Result<()> {
+    entries(folder)?.iter().try_for_each(|entry| give_alone(entry, owner))?;
+    give_alone(folder, owner)
+}
+
 /// Like [`give`], without the content of a folder. The file may be gone, because running nodes rename and delete backups.
 pub(super) fn give_alone(path: &Path, owner: &Account) -> anyhow::Result<()> {
     // A network file system may refuse even a change to the same owner.

@@ -17,9 +17,9 @@ use muster_manager::Home;
 use muster_manager::setup::Account;
 use muster_net::host::{certificate_host, host};
 
-use super::compose_settings::ENROLLMENT_PASSWORD;
-use super::file_tree::{copy, entries, give, give_alone, is_owned_by, remove, walk, write};
-use super::secrets::{SERVER_CERTIFICATE, Secrets, Wishes, host_name};
+use super::compose_settings::{ENROLLMENT_PASSWORD, Settings};
+use super::file_tree::{copy, entries, give, give_alone, give_one_level, is_owned_by, remove, walk, write};
+use super::secrets::{Secrets, Wishes, host_name};
 use crate::certs::with_port;
 use crate::restore::{newest_backup, set_aside};
 
@@ -30,6 +30,9 @@ const BACKUPS: &str = "backups";
 
 /// File in a data directory that was emptied on purpose.
 const EMPTIED: &str = "emptied";
+
+/// File in a data directory with the id of the node that the data belongs to.
+const NODE_ID: &str = "node-id";
 
 /// Options of the commands for Compose projects. The Compose files set their variables.
 #[derive(Debug, Parser)]
@@ -64,6 +67,9 @@ pub(crate) struct Project {
     /// Directory of the Compose file.
     #[arg(long, default_value = "/clone", hide = true)]
     clone: PathBuf,
+    /// Whether deploy/move-cluster.sh runs the command.
+    #[arg(long, hide = true)]
+    moving: bool,
 }
 
 fn account(text: &str) -> anyhow::Result<Account> {
@@ -142,17 +148,15 @@ impl Project {
 
     /// Prepares the state directory for any command.
     pub(super) fn open(&self) -> anyhow::Result<()> {
-        self.take_over_clone()?;
-        if self.volumes.exists() {
-            let backups = self.backups();
-            let create =
-                || create_dir(&backups).and_then(|()| fs::set_permissions(&backups, Permissions::from_mode(0o755)));
-            if !backups.exists() {
-                create().with_context(|| format!("cannot create {}", self.show(BACKUPS)))?;
-            }
-            give(&backups, &self.node_user)?;
+        let (backups, has_nodes) = (self.backups(), self.volumes.exists());
+        if has_nodes && !backups.exists() {
+            // The operator can list the backups, although they belong to the user of the nodes.
+            let created =
+                create_dir(&backups).and_then(|()| fs::set_permissions(&backups, Permissions::from_mode(0o755)));
+            created.with_context(|| format!("cannot create {}", self.show(BACKUPS)))?;
         }
-        Ok(())
+        self.take_over_clone()?;
+        if has_nodes { give_one_level(&backups, &self.node_user) } else { Ok(()) }
     }
 
     /// Moves the folder `state` of version 0.7.0 out of the clone. Nothing is deleted before all files are copied and synced.
@@ -170,12 +174,15 @@ impl Project {
         if files.iter().any(|file| file.ends_with(&probe)) {
             return Ok(());
         }
-        let certificate = |state: &Path| fs::read(Secrets::new(state).path(SERVER_CERTIFICATE)).ok();
-        ensure!(
-            certificate(&former).zip(certificate(&self.state)).is_none_or(|(former, present)| former == present),
-            "state/ in the clone and {} belong to different clusters: set MUSTER_STATE in .env to a new directory",
-            self.show("")
-        );
+        for file in &files {
+            let target = self.state.join(file.strip_prefix(&former)?);
+            ensure!(
+                !target.is_file() || fs::read(&target)? == fs::read(file)?,
+                "state/ in the clone would replace {}, so they may be different clusters: set MUSTER_STATE in .env to a \
+                 new directory",
+                self.show(&target)
+            );
+        }
         // The operator has chosen such a place, and it may be the only one that survives this machine.
         let device = |path: &Path| fs::metadata(path).ok().map(|file| file.dev());
         ensure!(
@@ -216,11 +223,15 @@ impl Project {
     pub(super) fn set_up(&self) -> anyhow::Result<()> {
         let mut has_data = false;
         for number in self.local_nodes()? {
-            has_data |= !entries(&self.data_dir(number))?.is_empty();
+            has_data |= ["raft", EMPTIED].iter().any(|name| self.data_dir(number).join(name).exists());
         }
         ensure!(
             self.secrets().path("").exists() || !self.clone.join("deploy/secrets").exists(),
             "deploy/secrets belongs to a cluster of an earlier version: move that cluster with deploy/move-cluster.sh"
+        );
+        ensure!(
+            self.moving || !self.clone.join(".moving").exists(),
+            "some nodes still have their data in the former volumes: run deploy/move-cluster.sh again"
         );
         ensure!(
             has_data || newest_backup(&self.backups())?.is_none(),
@@ -252,6 +263,10 @@ impl Project {
                 (secrets.path(host_name(number)), self.volume(number, "config"), self.data_dir(number));
             ensure!(secrets.config(number).exists(), "copy {} from the first machine", self.show(&folder));
             create_dir(&data).with_context(|| format!("cannot create {}", data.display()))?;
+            if !data.join(NODE_ID).exists() {
+                write(&data.join(NODE_ID), Settings::read(&secrets.config(number))?.node_id()?.to_string())?;
+                give_alone(&data.join(NODE_ID), user)?;
+            }
             if config.exists() {
                 copy(&folder, &config)?;
                 give(&config, user)?;
@@ -265,7 +280,7 @@ impl Project {
         let agents = self.volumes.join("agents");
         if agents.exists() && secrets.exist() {
             copy(&secrets.path(ENROLLMENT_PASSWORD), &agents.join(ENROLLMENT_PASSWORD))?;
-            give(&agents, user)?;
+            give_one_level(&agents, user)?;
         }
         Ok(())
     }
@@ -279,6 +294,13 @@ impl Project {
         }
         // With this file, the setup does not take the volume for lost.
         write(&data.join(EMPTIED), "")?;
-        give(&data, &self.node_user)
+        remove(&data.join(NODE_ID))?;
+        give_one_level(&data, &self.node_user)
+    }
+
+    /// Returns whether the settings of a node have another id than the node that its data belongs to.
+    pub(super) fn is_replaced(&self, number: usize) -> anyhow::Result<bool> {
+        let id = Settings::read(&self.secrets().config(number))?.node_id()?.to_string();
+        Ok(fs::read_to_string(self.data_dir(number).join(NODE_ID)).is_ok_and(|recorded| recorded != id))
     }
 }

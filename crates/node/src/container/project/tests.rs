@@ -80,6 +80,7 @@ fn lost_volumes_do_not_start_an_empty_cluster() {
     let mounts = Mounts::new();
     mounts.set_up(&[]).unwrap();
     mounts.write(&format!("state/{BACKUP}"));
+    mounts.write("volumes/node-1/data/data/raft.new/unfinished");
     assert!(mounts.set_up(&[]).unwrap_err().contains("the volumes are empty"));
     mounts.project(&[]).empty(2).unwrap();
     mounts.set_up(&[]).unwrap();
@@ -98,6 +99,26 @@ fn cluster_in_deploy_is_not_shadowed_by_a_new_one() {
     let mounts = Mounts::new();
     mounts.write("clone/deploy/secrets/cluster");
     assert!(mounts.set_up(&[]).unwrap_err().contains("deploy/move-cluster.sh"));
+}
+
+#[test]
+fn only_the_script_continues_a_move() {
+    let mounts = Mounts::new();
+    mounts.write("clone/.moving");
+    assert!(mounts.set_up(&[]).unwrap_err().contains("move-cluster.sh again"));
+    mounts.set_up(&["--moving"]).unwrap();
+}
+
+#[test]
+fn data_is_that_of_a_replaced_node_until_it_is_emptied() {
+    let mounts = Mounts::new();
+    let project = mounts.project(&[]);
+    let is_replaced = || project.set_up().and_then(|()| project.is_replaced(2)).unwrap();
+    assert!(!is_replaced());
+    project.secrets().renumber(2, 3).unwrap();
+    assert!(is_replaced());
+    project.empty(2).unwrap();
+    assert!(!is_replaced());
 }
 
 #[test]
@@ -124,9 +145,9 @@ fn state_of_the_last_release_leaves_the_clone() {
     fs::rename(mounts.path("state"), mounts.path("clone/state")).unwrap();
     mounts.write("clone/state/.git/HEAD");
 
-    mounts.write("state/secrets/server.pem");
+    mounts.write("state/backup.key");
     assert!(mounts.set_up(&[]).unwrap_err().contains("different clusters"));
-    fs::remove_dir_all(mounts.path("state/secrets")).unwrap();
+    fs::remove_file(mounts.path("state/backup.key")).unwrap();
     std::os::unix::fs::symlink("/mnt/share", mounts.path("clone/state/share")).unwrap();
     assert!(mounts.set_up(&[]).unwrap_err().contains("move it yourself"));
     fs::remove_file(mounts.path("clone/state/share")).unwrap();
