@@ -29,7 +29,7 @@ const OBSOLETE: [&str; 2] = ["muster/secrets.sh", "muster/.env"];
 pub(super) fn write(project: &Project, plan: &Plan, hosts: &[String]) -> anyhow::Result<()> {
     let path = |name: &str| project.directory.join(name);
     let write_public =
-        |name: &str, text: &str| fs::write(path(name), text).with_context(|| format!("cannot write {name}"));
+        |name: &str, text: &str| replace(&path(name), text).with_context(|| format!("cannot write {name}"));
     fs::create_dir_all(path("muster")).context("cannot create the folder muster")?;
     let secrets = Secrets::new(&path("muster"));
     write_secrets(&secrets, project, plan.layout, hosts)?;
@@ -133,9 +133,12 @@ fn without_published_password(project: &Project, file: &Path, text: &str, passwo
     Some(text.replace(PUBLISHED_PASSWORD, password))
 }
 
-/// Replaces a file by a new one with the same owner and mode. A running container keeps the old file, and thus the password
-/// that its manager still has.
+/// Creates a file, or replaces it atomically by a new one with the same owner and mode. A running container keeps the old file,
+/// and thus the password that its manager still has.
 fn replace(path: &Path, text: &str) -> io::Result<()> {
+    if !path.exists() {
+        return muster_net::write_atomically(path, text.as_bytes(), 0o644);
+    }
     let (path, old) = (path.canonicalize()?, path.metadata()?);
     let mut new = AtomicFile::create(&path, 0o600)?;
     new.write_all(text.as_bytes())?;
