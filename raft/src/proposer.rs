@@ -272,10 +272,9 @@ impl Proposer {
             return ProposalReply::NotLeader;
         }
         if self.disk.is_exhausted() || (self.disk.is_full() && priority == WritePriority::Ordinary) {
-            return match self.leadership.with_disk_space() {
-                Some(_) => ProposalReply::NotLeader, // temporary: the next leader has enough disk space
-                None if !self.leadership.is_held() => ProposalReply::NotLeader,
-                None => ProposalReply::Refused(NotApplied::DiskFull),
+            return match self.leadership.expects_successor() {
+                true => ProposalReply::NotLeader,
+                false => ProposalReply::Refused(NotApplied::DiskFull),
             };
         }
         if priority == WritePriority::Ordinary && self.leadership.most_lack_disk_space() {

@@ -263,8 +263,6 @@ async fn a_node_is_ready_only_after_the_key_is_replaced() {
     let is_pending = |node: &Replica| Replica::is_key_replacement_pending(&node.view());
     let serves = |node: &Replica| node.status().is_ready() && !is_pending(node);
     within("the nodes serve before the upgrade", || cluster.running().all(serves)).await;
-    // Each node notes this in a task that polls every 50 ms, and this runtime fires its timers in order.
-    tokio::time::sleep(Duration::from_millis(200)).await;
 
     let follower = cluster.leader().await % 3 + 1;
     cluster.stop(follower).await;

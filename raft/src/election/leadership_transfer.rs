@@ -35,11 +35,13 @@ pub(crate) struct LeadershipTransfer {
     peers: Arc<Peers>,
     /// Number of consecutive checks in which most voters lacked disk space.
     failed_checks: Arc<AtomicU32>,
+    /// Number of consecutive checks in which a majority responded, but no voter with free disk space could take over.
+    checks_without_successor: Arc<AtomicU32>,
 }
 
 impl LeadershipTransfer {
     pub(crate) fn new(raft: Raft, monitor: RaftMonitor, peers: Arc<Peers>) -> Self {
-        Self { raft, monitor, peers, failed_checks: Arc::default() }
+        Self { raft, monitor, peers, failed_checks: Arc::default(), checks_without_successor: Arc::default() }
     }
 
     /// Returns the voter that should lead when this node stops. Voters with free disk space come first.
@@ -47,11 +49,6 @@ impl LeadershipTransfer {
         let next =
             self.voters().into_iter().max_by_key(|voter| (self.peers.has_disk_space(voter.node_id), voter.matched));
         next.map(|voter| voter.node_id)
-    }
-
-    /// Checks whether this node still leads. The monitor and other nodes learn of a transfer a moment later.
-    pub(crate) fn is_held(&self) -> bool {
-        self.raft.metrics().borrow_watched().state == openraft::ServerState::Leader
     }
 
     /// Checks whether this node leads other voters, and no majority of them has responded for `duration`.
@@ -69,6 +66,13 @@ impl LeadershipTransfer {
         fit.max_by_key(|voter| voter.matched).map(|voter| voter.node_id)
     }
 
+    /// Checks whether a voter with free disk space can be expected to take over. A new leader has not yet heard from the
+    /// voters, and they can lag for a moment, so only the periodic checks can rule out a successor.
+    pub(crate) fn expects_successor(&self) -> bool {
+        let has_other_voters = self.raft.metrics().borrow_watched().membership_config.voter_ids().count() > 1;
+        has_other_voters && self.checks_without_successor.load(Ordering::Relaxed) < REQUIRED_CHECKS
+    }
+
     /// Checks whether a majority of voters has free disk space. The leader could continue with voters whose disks are
     /// nearly full, but later they would fail permanently, and the cluster would lose its majority.
     pub(crate) fn check_disk_space(&self) {
@@ -76,9 +80,9 @@ impl LeadershipTransfer {
         let available = self.voters();
         let with_disk_space = available.iter().filter(|voter| self.peers.has_disk_space(voter.node_id)).count();
         let is_majority_with = |others: usize| (1 + others) * 2 > voters;
-        let lack_space = is_majority_with(available.len()) && !is_majority_with(with_disk_space);
-        let checks = if lack_space { self.failed_checks.load(Ordering::Relaxed).saturating_add(1) } else { 0 };
-        self.failed_checks.store(checks, Ordering::Relaxed);
+        let has_quorum = is_majority_with(available.len());
+        count_consecutive(&self.failed_checks, has_quorum && !is_majority_with(with_disk_space));
+        count_consecutive(&self.checks_without_successor, has_quorum && self.with_disk_space().is_none());
     }
 
     /// Checks whether too many voters lack disk space, so that ordinary changes must be refused. Returns `false` unless
@@ -113,4 +117,10 @@ impl LeadershipTransfer {
         let in_time = timeout(TRANSFER_TIMEOUT, transfer).await.is_ok();
         tracing::info!(to_id = %next, in_time, "leadership transfer ended");
     }
+}
+
+/// Counts a check that has found its condition. Any other check resets the counter.
+fn count_consecutive(checks: &AtomicU32, is_found: bool) {
+    let count = if is_found { checks.load(Ordering::Relaxed).saturating_add(1) } else { 0 };
+    checks.store(count, Ordering::Relaxed);
 }

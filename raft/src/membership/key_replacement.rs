@@ -3,22 +3,17 @@
 //! The leader replaces an exposed key at once. The key is exposed by the removal of a node, and by the raise from the
 //! feature level of the first release, whose backups contain it.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use muster_control::Control;
 
 use crate::state_machine::level_floor::is_live;
 
-/// Interval at which a starting node checks the key.
-const CHECK_INTERVAL: Duration = Duration::from_millis(50);
-
-/// State of the replacement, as this node knows it. Cheap to clone.
-#[derive(Clone, Default)]
+/// State of the replacement, as this node knows it.
+#[derive(Default)]
 pub(crate) struct KeyReplacement {
     /// Set when this node has had a current state without a pending replacement.
-    has_settled: Arc<AtomicBool>,
+    has_settled: AtomicBool,
 }
 
 impl KeyReplacement {
@@ -29,15 +24,12 @@ impl KeyReplacement {
 
     /// Checks whether this node is not ready because of the replacement. This holds only after its start. Otherwise
     /// balancers would lose all nodes at once, whenever one is removed.
-    pub(crate) fn delays_readiness(&self, control: &Control) -> bool {
-        !self.has_settled.load(Ordering::Relaxed) && control.signing_key_exposed_at().is_some()
-    }
-
-    /// Runs until `current` returns a live state without a pending replacement. It returns `None` while the node is behind.
-    pub(crate) async fn settle(self, current: impl Fn() -> Option<Arc<Control>>) {
-        while current().is_none_or(|control| !is_live(&control) || Self::is_pending(&control)) {
-            tokio::time::sleep(CHECK_INTERVAL).await;
+    ///
+    /// `is_current` says whether a linearizable read had succeeded before the caller took the state.
+    pub(crate) fn delays_readiness(&self, control: &Control, is_current: bool) -> bool {
+        if is_current && is_live(control) && !Self::is_pending(control) {
+            self.has_settled.store(true, Ordering::Relaxed);
         }
-        self.has_settled.store(true, Ordering::Relaxed);
+        !self.has_settled.load(Ordering::Relaxed) && control.signing_key_exposed_at().is_some()
     }
 }

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
 
 use muster_control::{Activity, LogIndex, NodeId};
 use openraft::async_runtime::WatchReceiver;
@@ -100,7 +99,6 @@ impl Assembly {
             Arc::clone(&counters),
             stopping.clone(),
         );
-        let key_replacement = KeyReplacement::default();
         let readiness = Readiness {
             monitor: monitor.clone(),
             contact: limits.contact,
@@ -109,7 +107,7 @@ impl Assembly {
             guard: peers.guard().clone(),
             disk: space.clone(),
             syncs: log.sync_timer().clone(),
-            key_replacement: key_replacement.clone(),
+            key_replacement: KeyReplacement::default(),
             fatal: fatal.clone(),
             stopping: stopping.clone(),
             has_recovered: AtomicBool::new(false),
@@ -151,7 +149,6 @@ impl Assembly {
             guard: peers.guard().clone(),
             server_tls,
             client_tls: peers.tls().clone(),
-            key_replacement,
             disk: space,
             counters,
             fatal,
@@ -208,13 +205,9 @@ impl Assembly {
         tasks.spawn(serve(service, connections));
     }
 
-    /// Starts the tasks that wait until the signing key is settled, and until the log is applied up to `log_end`.
-    pub(super) fn spawn_readiness_tasks(&self, log_end: LogIndex) {
+    /// Starts the task that waits until the log is applied up to `log_end`.
+    pub(super) fn spawn_recovery_task(&self, log_end: LogIndex) {
         let parts = &self.parts;
-        let (reads, state) = (parts.reads.clone(), Arc::clone(&parts.applied_state));
-        let current = move || reads.have_succeeded_within(Duration::MAX).then(|| state.view().control);
-        parts.spawn(parts.key_replacement.clone().settle(current));
-
         let (log, self_check) = (parts.log.clone(), Arc::clone(&parts.self_check));
         let mut applied = parts.applied_state.applied();
         parts.spawn(async move {

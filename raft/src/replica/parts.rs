@@ -17,7 +17,6 @@ use crate::engine::monitor::RaftMonitor;
 use crate::fatal::FatalSignal;
 use crate::membership::Membership;
 use crate::membership::health::SelfCheck;
-use crate::membership::key_replacement::KeyReplacement;
 use crate::node_rpc::NodeRpc;
 use crate::peer::restore_guard::RestoreGuard;
 use crate::peer::{ClientTls, ServerTls};
@@ -44,7 +43,6 @@ pub(crate) struct ReplicaParts {
     pub(crate) guard: RestoreGuard,
     pub(crate) server_tls: ServerTls,
     pub(crate) client_tls: ClientTls,
-    pub(crate) key_replacement: KeyReplacement,
     pub(crate) disk: DiskSpace,
     pub(crate) counters: Arc<Counters>,
     pub(crate) fatal: FatalSignal,

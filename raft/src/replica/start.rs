@@ -174,7 +174,7 @@ async fn begin(
     let core = Core { raft, applied_state, disk, log, snapshots, space, peers, server_tls, pre_votes, counters, fatal };
     let assembly = Assembly::new(config, core);
     assembly.serve_peers(listener);
-    assembly.spawn_readiness_tasks(log_end);
+    assembly.spawn_recovery_task(log_end);
     assembly.spawn_maintenance_tasks();
     assembly.spawn_election_tasks(led_term);
     let parts = assembly.parts;

@@ -41,6 +41,6 @@ pub(super) fn failure(entry: &Entry) -> Fatal {
     let index = entry.log_id.index;
     Fatal::Software(format!(
         "log entry {index} ({kind}) cannot be applied because of an internal error: `muster snapshot salvage --before \
-         {index}` saves the state before it, see \"A log entry stops the nodes\" in the runbook"
+         {index}` saves the state before it, see docs/operations/lost-node.md#a-log-entry-stops-the-nodes"
     ))
 }

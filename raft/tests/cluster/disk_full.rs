@@ -3,10 +3,11 @@
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use muster_control::{Change, Generation, Millis, NodeId, Outcome, RenewLease, ShortText};
+use muster_control::{Change, ChangeId, Generation, Millis, NodeId, Outcome, RenewLease, ShortText};
 use muster_raft::{NotApplied, NotReady, ProposeError, Replica};
+use tokio::time::Instant;
 
-use crate::support::{Cluster, create_group, has_group, within};
+use crate::support::{Cluster, TIMEOUT, create_group, has_group, long_lease, start_when_released, within};
 
 /// Returns a reserve of one and a half times the free space. Less than the reserve is then free, but more than half of
 /// it.
@@ -76,6 +77,7 @@ async fn leader_with_a_nearly_full_disk_transfers_leadership() {
     // Node 1 creates the cluster, so it is the first leader. If most disks were nearly full, every leader would refuse
     // changes after a second.
     let cluster = Cluster::start_each_with(3, |node, tuning| {
+        long_lease(tuning);
         tuning.disk_reserve_bytes = if node == 1 { nearly_full() } else { 0 };
     })
     .await;
@@ -95,21 +97,39 @@ async fn leader_with_a_nearly_full_disk_transfers_leadership() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn new_leader_with_a_nearly_full_disk_refuses_no_change() {
+    let mut cluster = Cluster::start_with(3, long_lease).await;
+    cluster.await_newest_level().await;
+    let leader = cluster.leader().await;
+    cluster.crash_all(leader).await;
+    let mut config = cluster.config(leader);
+    config.tuning.disk_reserve_bytes = nearly_full();
+    let full = start_when_released(&config).await;
+    // The former leader is elected again. The change already waits, so it arrives before any follower has responded.
+    let change = full.propose_as(ChangeId::new([1; 16]), create_group(0), Instant::now() + TIMEOUT);
+    let election = async {
+        for node in (1..=3).filter(|node| *node != leader) {
+            cluster.restart(node).await;
+        }
+    };
+    tokio::join!(change, election).0.expect("two of three nodes have free disk space");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn nearly_full_node_takes_a_snapshot_and_frees_disk_space() {
     let cluster = Cluster::start_each_with(3, |node, tuning| {
         tuning.disk_reserve_bytes = if node == 2 { nearly_full() } else { 0 };
         tuning.snapshot_bytes = 30_000;
     })
     .await;
-    within("a node with free disk space leads", || cluster.node(2).status().leader.is_some_and(|node| node.get() != 2))
-        .await;
     let full = cluster.node(2);
     // The changes of a round share their syncs, so the speed of the machine does not decide how far the log grows. An
-    // entry has more than 30 bytes, so each round makes a snapshot due.
-    for round in 0..2 {
+    // entry has more than 30 bytes, so each round makes a snapshot due. Unlike other changes, renewals are also accepted
+    // while a slow third node is silent.
+    for _ in 0..2 {
         let built = full.counters().snapshots_built.get();
-        let changes = (0..1_000).map(|number| cluster.node(1).propose(create_group(round * 1_000 + number)));
-        try_join_all(changes).await.expect("the leader has free disk space");
+        let changes = (0..1_000).map(|_| cluster.node(1).propose(renewal(Duration::from_secs(60))));
+        try_join_all(changes).await.expect("leases are renewed");
         within("the node has another snapshot", || full.counters().snapshots_built.get() > built).await;
     }
     assert!(full.status().not_ready.contains(&NotReady::DiskFull));

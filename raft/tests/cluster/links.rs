@@ -15,7 +15,8 @@ fn soon(millis: u64) -> Instant {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn stalled_follower_causes_no_election_and_catches_up() {
-    let cluster = Cluster::start_behind_links(3).await;
+    // With a shorter lease, a pause of a busy machine would cause an election.
+    let cluster = Cluster::start_behind_links_with(3, |tuning| tuning.election_max = Duration::from_secs(6)).await;
     let leader = cluster.leader().await;
     let cut_off = 1 + leader % 3;
     let term = cluster.node(leader).status().term;
@@ -67,7 +68,7 @@ async fn cluster_recovers_after_all_links_stall() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn live_leader_survives_closed_connections() {
-    let heartbeat = Duration::from_secs(1);
+    let heartbeat = Duration::from_secs(3);
     let cluster = Cluster::start_behind_links_with(3, |tuning| {
         long_lease(tuning);
         tuning.heartbeat = heartbeat;

@@ -9,7 +9,7 @@ use muster_raft::{Fatal, Group, MemberConfig, MembersChange, MembersError, Repli
 use muster_test_support::free_address;
 use tokio::time::Instant;
 
-use crate::support::{Cluster, TIMEOUT, create_group, has_group, settled_group, within};
+use crate::support::{Cluster, TIMEOUT, create_group, has_group, long_lease, settled_group, within};
 
 fn id(node: u64) -> NodeId {
     NodeId::new(node)
@@ -207,7 +207,7 @@ async fn learner_catches_up_on_an_idle_cluster_with_a_purged_log() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_is_transferred_to_the_requested_node() {
-    let cluster = Cluster::start(3).await;
+    let cluster = Cluster::start_with(3, long_lease).await;
     let old = cluster.leader().await;
     let next = 1 + old % 3;
     let over = |to| MembersChange::TransferLeadership { from: Some(id(old)), to };

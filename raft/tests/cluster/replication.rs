@@ -404,9 +404,7 @@ async fn full_restart_reelects_the_leader_before_lease_expiry() {
     let mut cluster = Cluster::start_with(3, long_lease).await;
     cluster.node(1).propose(create_group(0)).await.expect("a quorum");
     let leader = cluster.leader().await;
-    for node in 1..=3 {
-        cluster.crash(node).await;
-    }
+    cluster.crash_all(leader).await;
     for node in 1..=3 {
         cluster.restart(node).await;
     }
@@ -425,6 +423,8 @@ async fn crashed_leader_is_replaced_before_its_lease_expires() {
     })
     .await;
     cluster.node(1).propose(create_group(0)).await.expect("a quorum");
+    cluster.await_newest_level().await;
+    cluster.agree().await;
     cluster.crash(cluster.leader().await).await;
     let survivor = cluster.running().next().expect("two nodes still run");
     survivor.propose(create_group(1)).await.expect("another leader is elected before the lease expires");

@@ -40,8 +40,9 @@ async fn write_everywhere(cluster: &Cluster) {
     let leader = cluster.node(cluster.leader().await);
     for number in 0..2 {
         let index = leader.propose(create_group(number)).await.expect("a quorum").index;
-        let all_have_it = || leader.status().members.iter().all(|member| member.matched >= Some(index));
-        within("all nodes have the entry", all_have_it).await;
+        // Only the leader knows the logs of all members, and another node may have become the leader.
+        let knows_it = |node: &Replica| node.status().members.iter().all(|member| member.matched >= Some(index));
+        within("all nodes have the entry", || cluster.running().any(knows_it)).await;
     }
 }
 

@@ -35,6 +35,20 @@ pub(crate) fn long_lease(tuning: &mut Tuning) {
     (tuning.election_min, tuning.election_max) = (Duration::from_secs(20), Duration::from_secs(40));
 }
 
+/// Starts a node as soon as its crashed process has released its resources.
+pub(crate) async fn start_when_released(config: &ReplicaConfig) -> Replica {
+    let deadline = Instant::now() + TIMEOUT;
+    loop {
+        match Replica::start(config.clone()).await {
+            Ok(replica) => return replica,
+            Err(StartError::InUse(_) | StartError::Listen { .. }) if Instant::now() < deadline => {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+            Err(error) => panic!("the node in {} does not start: {error}", config.data_dir.display()),
+        }
+    }
+}
+
 /// Nodes of one cluster, running or not.
 pub(crate) struct Cluster {
     authority: Authority,
@@ -127,18 +141,9 @@ impl Cluster {
         &self.authority
     }
 
-    /// Starts a node as soon as its crashed process has released its resources.
+    /// Starts a node with its configuration.
     pub(crate) async fn restart(&mut self, node: u64) {
-        let deadline = Instant::now() + TIMEOUT;
-        let replica = loop {
-            match Replica::start(self.config(node)).await {
-                Ok(replica) => break replica,
-                Err(StartError::InUse(_) | StartError::Listen { .. }) if Instant::now() < deadline => {
-                    tokio::time::sleep(Duration::from_millis(10)).await;
-                }
-                Err(error) => panic!("node {node} does not start: {error}"),
-            }
-        };
+        let replica = start_when_released(&self.config(node)).await;
         self.running.insert(node, replica);
     }
 
@@ -149,6 +154,14 @@ impl Cluster {
         drop(self.running.remove(&node).expect("the node runs"));
         let address = self.config(node).listen;
         within("the node has ended", || TcpListener::bind(address).is_ok()).await;
+    }
+
+    /// Crashes all nodes. The leader comes last, because the other nodes would elect its successor.
+    pub(crate) async fn crash_all(&mut self, leader: u64) {
+        let followers: Vec<_> = self.running.keys().copied().filter(|node| *node != leader).collect();
+        for node in followers.into_iter().chain([leader]) {
+            self.crash(node).await;
+        }
     }
 
     /// Stops a node normally.

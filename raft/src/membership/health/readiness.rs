@@ -53,6 +53,7 @@ impl Readiness {
     /// Returns the leader if this node is in contact with it, and the reasons why this node is not ready.
     pub(crate) fn check(&self, metrics: &RaftMetrics<TypeConfig>) -> (Option<NodeId>, Vec<NotReady>) {
         let leader = metrics.current_leader.map(NodeId::new).filter(|leader| self.has_contact(*leader, metrics));
+        let is_current = self.reads.have_succeeded_within(Duration::MAX);
         let View { index: applied, control } = self.applied_state.view();
         let committed = index_of(metrics.cluster_committed.max(metrics.local_committed).as_ref());
         let is_behind = committed.get().saturating_sub(applied.get()) > CATCH_UP_ENTRIES;
@@ -65,7 +66,7 @@ impl Readiness {
             (NotReady::DiskFull, self.disk.is_full()),
             (NotReady::LogStalled, self.syncs.elapsed().max(self.syncs.typical()) >= STALLED_SYNC),
             (NotReady::OldFeatureLevel, leader.is_some() && !is_live(&control)),
-            (NotReady::SigningKey, self.key_replacement.delays_readiness(&control)),
+            (NotReady::SigningKey, self.key_replacement.delays_readiness(&control, is_current)),
         ];
         (leader, reasons.into_iter().filter_map(|(reason, holds)| holds.then_some(reason)).collect())
     }
