@@ -19,9 +19,11 @@ set -a && . <(echo "$settings") && set +a
     fail "the nodes serve agents of Wazuh 5.x: publish port 1517 in compose.yaml first"
 
 # The setup moves a copy of the secrets out of state/. Its container stays, because `docker cp` reaches the new volumes through it.
-admin=$COMPOSE_PROJECT_NAME-move && trap 'docker rm --force "$admin" "$admin-source" &>/dev/null || true' EXIT
+admin=$COMPOSE_PROJECT_NAME-move
+clean_up() { docker rm --force "$admin" "$admin-source" &>/dev/null || true; }
+clean_up && trap clean_up EXIT # a run that was killed has left its containers
 [ -e .moving ] || { mkdir state && cp -a "$former/secrets" state; }
-"${compose[@]}" run -T --name "$admin" admin setup --moving || { rm -rf state && fail "the nodes have not been changed"; }
+"${compose[@]}" run -T --name "$admin" admin setup --moving || { rm -rf state && fail "this run has changed no node"; }
 [ ! -e state ] || { rm -r state && fail "MUSTER_STATE must be outside of the clone"; }
 [ -e .moving ] || { echo "$settings" >>.env && touch .moving; } # with this file, Compose starts no node on an empty volume
 

@@ -17,7 +17,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const LIMIT: Duration = Duration::from_secs(1);
 
-/// Groups per agent for which the limit of work must be enough: see `docs/reference/security.md`.
+/// Groups per agent for which the limit of work must be enough to assign or remove all agents in one change.
 const ORDINARY_GROUPS: usize = 10;
 
 /// Each shape has one size near its limit.

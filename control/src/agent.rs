@@ -247,7 +247,7 @@ impl Status {
     }
 }
 
-/// Reason for the status of an agent (`docs/reference/wazuh-api.md`, section 3.2).
+/// Reason for the status of an agent (`docs/internals/wazuh-api.md`, section 3.2).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
 #[cbor(index_only)]
 pub enum StatusCode {

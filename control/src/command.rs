@@ -198,6 +198,9 @@ pub struct CommandHead {
     pub state: RolloutState,
     /// Number of ids that the request listed.
     pub listed: u32,
+    /// Number of selected agents that needed the command and got no delivery, for example because they were offline. It is
+    /// counted from [`FeatureLevel::V0_8`](crate::FeatureLevel::V0_8) on.
+    pub skipped: u32,
     /// User that cancelled the command. It is stored from [`FeatureLevel::V0_4`](crate::FeatureLevel::V0_4) on.
     pub cancelled_by: Option<UserName>,
 }

@@ -335,6 +335,15 @@ impl Control {
         &self.group_rules
     }
 
+    /// Returns [`GroupName::waiting_group`] if a Wazuh manager needs it besides the cluster's groups. It may read all agents.
+    pub fn waiting_group(&self) -> Option<GroupName> {
+        let (group, rules) = (GroupName::waiting_group(), &self.group_rules);
+        let is_needed = rules.has_secrets(&GroupName::default_group())
+            && self.group(&group).is_none()
+            && self.agents().iter().any(|agent| rules.withholds_default(agent));
+        is_needed.then_some(group)
+    }
+
     /// Returns the stored commands, the oldest first.
     pub fn commands(&self) -> impl DoubleEndedIterator<Item = &Arc<Command>> {
         self.commands.iter()
@@ -421,9 +430,18 @@ impl Control {
 
     /// Returns the id that stands for this key of this author.
     pub(crate) fn within_author(&self, key: IdempotencyKey, context: &ApplyContext) -> ChangeId {
-        let user = context.permissions.user().and_then(|name| self.user(name)).map(|user| user.id);
-        let key = context.permissions.api_key().map_or(key, |api_key| key.of_api_key(api_key.created_in));
-        key.within(user, context.run_as.as_deref())
+        self.change_id(key, &context.permissions, context.run_as.as_deref())
+    }
+
+    /// Returns whether the outcome of an earlier request with this key of this author is stored.
+    pub fn knows_key(&self, key: IdempotencyKey, permissions: &Permissions, run_as: Option<&[RoleId]>) -> bool {
+        self.idempotency_keys.get(self.change_id(key, permissions, run_as)).is_some()
+    }
+
+    fn change_id(&self, key: IdempotencyKey, permissions: &Permissions, run_as: Option<&[RoleId]>) -> ChangeId {
+        let user = permissions.user().and_then(|name| self.user(name)).map(|user| user.id);
+        let key = permissions.api_key().map_or(key, |api_key| key.of_api_key(api_key.created_in));
+        key.within(user, run_as)
     }
 
     /// Returns the rules, decoders and lists.

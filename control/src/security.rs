@@ -1,4 +1,4 @@
-//! Users, roles, policies and rules, and the permissions that follow from them (`docs/reference/wazuh-api.md`, section 1.14).
+//! Users, roles, policies and rules, and the permissions that follow from them (`docs/internals/wazuh-api.md`, section 1.14).
 
 mod api_key;
 pub(crate) mod apply;

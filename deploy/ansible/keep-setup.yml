@@ -1,5 +1,22 @@
 # Tasks for after the role ansible-wazuh-manager of wazuh-ansible 4.14. The role overwrites ossec.conf and
-# local_internal_options.conf, and these tasks repeat the setup before the manager restarts. See docs/operations/ansible.md.
+# local_internal_options.conf, and these tasks repeat the setup before the manager restarts. Without them, the manager does
+# not start: run `muster manager setup` and `systemctl restart wazuh-manager` on its host. Change your play to:
+#
+#   - hosts: manager,worker
+#     become: true
+#     serial: 1
+#     tasks:
+#       - block:
+#           - ansible.builtin.import_role:
+#               name: ../roles/wazuh/ansible-wazuh-manager
+#         always:
+#           - ansible.builtin.import_tasks: keep-setup.yml
+#
+# The tasks change nothing on a host that has not moved. After the move, the cluster owns some of what the role writes:
+#
+# - muster.toml takes precedence over the role's `connection` for agents, `authd`, `cluster` and `agents_disconnection_time`.
+# - Change rules and decoders with `muster ruleset put`. Keep the role's files the same, or the node reverts them.
+# - Remove the variables `shared_agent_config` and `agent_groups`, and use `muster groups`.
 - name: Keep the manager set up for muster
   tags: always
   block:

@@ -1,5 +1,20 @@
 # Moves one Wazuh manager, or a master and its workers, to muster. A second run changes nothing.
-# docs/operations/ansible.md has the inventory and the variables.
+# Read docs/operations/manager-host.md first, and install the package on each host. The playbook needs only ansible-core:
+#
+#   ansible-playbook -i inventory move.yml --check    # shows the plan of the first host, with the trial import
+#   ansible-playbook -i inventory move.yml
+#
+# In the inventory, the group muster_first has the master, or the only manager. muster_others has the workers or new hosts,
+# and may be empty. The variables are optional. Keep the passwords in Ansible Vault.
+#
+#   muster_wui_password        password of wazuh-wui on the first host, if you have changed it
+#   muster_password            password of the API user wazuh, if you have changed it; it creates the join tokens
+#   muster_floating_addresses  list of floating addresses, the same for all hosts; an empty list removes nothing
+#   muster_options             list of further options for one host, such as ["--address", "192.0.2.2"], or
+#                              --manager-password-file on a worker whose wazuh-wui password you have changed
+#
+# Each host keeps its plan in /var/log/muster-move.log. Read its notes. The playbook accepts the first host's scripts for
+# active responses, which run as root on each host that joins.
 #
 # Passwords and tokens go through standard input, because other users and the log of sudo can see a command line.
 - name: Move the managers to muster

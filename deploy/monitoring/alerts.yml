@@ -1,4 +1,5 @@
-# Prometheus alert rules for muster. docs/operations/monitoring.md explains each alert and what to do.
+# Prometheus alert rules for muster. docs/operations/monitoring.md explains each alert.
+# The annotation `runbook` names a section of the manual, which every node serves below https://NODE:55000/manual/.
 #
 # The rules expect one scrape job per cluster, with all of its nodes. Its name starts with "muster".
 
@@ -54,6 +55,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Prometheus has no scrape job whose name starts with "muster".
+          runbook: docs/operations/monitoring.md#set-up-prometheus-and-grafana
 
       - alert: MusterClusterUnavailable
         expr: max by (job) (muster:node_ready) == 0
@@ -61,6 +63,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: No node of {{ $labels.job }} is ready. The cluster accepts no changes.
+          runbook: docs/operations/lost-node.md#two-of-three-nodes-are-lost
 
       - alert: MusterNodeDown
         expr: up{job=~"muster.*"} == 0 unless on (job) max by (job) (muster:node_ready) == 0
@@ -68,6 +71,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} does not respond.
+          runbook: docs/operations/lost-node.md#a-node-is-lost
 
       # A full disk has an alert of its own. A node that restarts is not ready for a while.
       - alert: MusterNodeNotReady
@@ -79,6 +83,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} runs, but is not ready. GET /readyz returns the reason.
+          runbook: docs/operations/monitoring.md#node-health
 
       - alert: MusterDiskAlmostFull
         expr: muster_disk_free_bytes < 4 * muster_disk_reserve_bytes
@@ -86,6 +91,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Only {{ $value | humanize1024 }}B are free in the data directory of node {{ $labels.instance }}.
+          runbook: docs/operations/runbook.md#a-disk-is-full
 
       - alert: MusterDiskSlow
         expr: muster:log_sync_seconds:median5m > 0.1
@@ -93,6 +99,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The disk of node {{ $labels.instance }} needs {{ $value | humanizeDuration }} for a synced write.
+          runbook: docs/operations/runbook.md#a-disk-is-slow-or-a-host-is-overloaded
 
       - alert: MusterClockWrong
         expr: abs(muster:clock_ahead_seconds) > 5
@@ -100,6 +107,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The clock of node {{ $labels.instance }} differs from the others by {{ $value | humanizeDuration }}.
+          runbook: docs/operations/runbook.md#a-clock-is-wrong
 
       - alert: MusterCertificateExpires
         expr: |
@@ -110,6 +118,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A certificate of {{ $labels.job }} expires in {{ $value | humanizeDuration }}.
+          runbook: docs/operations/certificates.md#renew-a-certificate
 
       # Nodes often share a file, so the alert counts for the cluster.
       - alert: MusterCertificateRefused
@@ -118,6 +127,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A node of {{ $labels.job }} refuses changed certificate files. Its next start may fail.
+          runbook: docs/operations/certificates.md#if-a-node-refuses-the-new-files
 
       # A node that has just joined reads the whole history at once. Therefore the lowest value of all ready nodes counts.
       # A slow disk has an alert of its own.
@@ -130,6 +140,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.job }} had {{ $value }} elections in 15 minutes."
+          runbook: docs/operations/runbook.md#a-disk-is-slow-or-a-host-is-overloaded
 
       - alert: MusterAgentsDisconnected
         expr: |
@@ -142,6 +153,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} agents of {{ $labels.job }} became disconnected within one hour."
+          runbook: docs/operations/monitoring.md#many-agents-disconnect-at-once
 
       - alert: MusterRolloutStopped
         expr: |
@@ -153,12 +165,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: A command of {{ $labels.job }} stopped after agents had failed. The remaining agents do not get it.
+          runbook: docs/guide/configuration.md#when-agents-reject-a-change
 
       - alert: MusterEventsDropped
         expr: muster:events_dropped:increase5m > 0
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} drops events of agents, cause {{ $labels.cause }}.
+          runbook: docs/operations/events.md#what-can-be-lost-or-duplicated
 
       # The backlog from a restart of the manager is gone sooner.
       - alert: MusterEventsLate
@@ -169,6 +183,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Events wait on node {{ $labels.instance }}, so their alerts are late. Run: muster problems --advice"
+          runbook: docs/operations/events.md#if-some-agents-are-noisy
 
       # A restart of the manager takes less time.
       - alert: MusterManagerInterfaceDown
@@ -177,12 +192,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The interface {{ $labels.interface }} between node {{ $labels.instance }} and its Wazuh manager does not work.
+          runbook: docs/operations/events.md#if-the-analysis-daemon-stays-down
 
       - alert: MusterDatagramsDropped
         expr: muster:datagrams_dropped:increase5m > 0
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} gets datagrams faster than it processes them, and drops some.
+          runbook: docs/operations/monitoring.md#alerts
 
       # A node that is not ready cannot commit responses. This has an alert of its own.
       - alert: MusterResponsesDropped
@@ -192,12 +209,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Node {{ $labels.instance }} drops active responses or replies, cause {{ $labels.cause }}.
+          runbook: docs/reference/problems.md#lost_responses
 
       - alert: MusterKeyConflict
         expr: sum by (job) (increase(muster_agent_key_contests_total[15m])) > 0
         labels: { severity: warning }
         annotations:
           summary: Two machines use the key of one agent of {{ $labels.job }}.
+          runbook: docs/guide/agent-not-connecting.md#4-enroll-the-agent-again
 
       - alert: MusterGroupFilesNotApplied
         expr: sum by (job) (muster_agents_without_bundle) > 0
@@ -205,6 +224,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} agents of {{ $labels.job }} do not apply their group files."
+          runbook: docs/reference/problems.md#outstanding_files
 
       # After a restart, a node that is not ready cannot read its records.
       - alert: MusterStreamInterrupted
@@ -213,6 +233,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The target of the stream {{ $labels.stream }} of {{ $labels.job }} accepts no records.
+          runbook: docs/operations/audit.md#send-the-log-to-a-file-syslog-or-a-siem
 
       # A failed backup is late too, and a missing one has the time 0. A node that is not ready has an alert of its own.
       - alert: MusterBackupOld
@@ -223,6 +244,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: The backup of node {{ $labels.instance }} is missing, has failed or is late.
+          runbook: docs/reference/problems.md#failed_backup
 
       # Only the leader sends. Between two attempts, it waits for up to 10 minutes.
       - alert: MusterNotificationsNotSent
@@ -233,6 +255,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Notifications of {{ $labels.job }} do not reach the receiver {{ $labels.receiver }}.
+          runbook: docs/operations/monitoring.md#send-notifications
 
       # All kinds of problems without a rule above, with their own severity. The range bridges a change of the leader.
       # tests/tests/repository/golden/problems.rs writes the list of kinds.
@@ -244,3 +267,4 @@ groups:
         for: 5m
         annotations:
           summary: "{{ $labels.job }} has the problem {{ $labels.kind }}. Run: muster problems --advice"
+          runbook: docs/reference/problems.md

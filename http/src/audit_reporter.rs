@@ -18,7 +18,7 @@ use tokio::time::{Instant, timeout};
 
 use pending::Pending;
 
-/// Longest time for which a successful request waits for the commit of its record, and then for the file.
+/// Longest time for which a request waits for the commit of its record, and then for the file.
 const COMMIT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Interval at which the node proposes records that no request waits for, and repeats a failed proposal.
@@ -57,9 +57,9 @@ impl AuditReporter {
         Self { replica, pending, file, wake: Notify::new(), progress: watch::Sender::default() }
     }
 
-    /// Records a request, or counts it if it repeats an earlier one. Only a successful request that gets a record of
-    /// its own waits, until the record is committed or in the file. Therefore failed requests cause at most one entry and
-    /// two writes of the file per [`INTERVAL`].
+    /// Records a request, or counts it if it repeats an earlier one. Returns when the record is committed or in the
+    /// file. Only a successful request with a record of its own waits for the log, so failed requests cause at most one
+    /// entry per [`INTERVAL`].
     ///
     /// # Cancel safety
     /// After the first poll, dropping the future loses no record.
@@ -72,10 +72,11 @@ impl AuditReporter {
             let mut progress = self.progress.subscribe();
             let is_over = |progress: &Progress| progress.committed >= number || progress.has_failed;
             let _ = timeout(COMMIT_TIMEOUT, progress.wait_for(is_over)).await; // the record stays in the queue
-            if self.progress.borrow().committed < number {
-                _ = timeout(COMMIT_TIMEOUT, self.file.store()).await; // the write continues
+            if self.progress.borrow().committed >= number {
+                return;
             }
         }
+        _ = timeout(COMMIT_TIMEOUT, self.file.store()).await; // the file's own task writes it otherwise
     }
 
     /// Commits the record of a request in an entry of its own.
@@ -116,7 +117,9 @@ impl AuditReporter {
             }
             let committed = self.pending().confirm(id);
             self.progress.send_replace(Progress { committed, has_failed: false });
-            self.file.store().await; // otherwise the next process would propose the batch again
+            // Otherwise the next process would propose the batch again. The next batch does not wait for the file.
+            let file = self.file.clone();
+            tokio::spawn(async move { file.store().await });
         }
     }
 

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use axum::http::Method;
-use muster_control::{Control, RolloutState, Stage, Status, StopCause};
+use muster_control::{Control, Millis, RolloutState, Stage, Status, StopCause, Timestamp};
 use muster_raft::{NotReady, Replica, Role};
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeLabelSet, EncodeMetric, NoLabelSet};
@@ -14,6 +14,9 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::{ConstGauge, Gauge};
 use prometheus_client::metrics::histogram::{Histogram, exponential_buckets};
 use prometheus_client::registry::Registry;
+
+/// Time before the start of a node from which lost agents count: 1 hour. It covers the node's own stop, also in a slow upgrade.
+const LOST_BEFORE_START: Millis = Millis::from_secs(3_600);
 
 /// Names of the metrics of this crate. The text format adds `_total` to the names of counters.
 mod name {
@@ -39,6 +42,7 @@ mod name {
     pub(super) const AGENTS: &str = "muster_agents";
     pub(super) const OWNED: &str = "muster_agents_active_here";
     pub(super) const RETURNING: &str = "muster_agents_returning";
+    pub(super) const LOST: &str = "muster_agents_lost";
     pub(super) const GROUPS: &str = "muster_groups";
     pub(super) const STAGED: &str = "muster_staged_changes";
     pub(super) const COMMANDS: &str = "muster_commands";
@@ -165,6 +169,7 @@ struct ReplicaValues {
     commands: u64,
     owned: u64,
     returning: u64,
+    lost: u64,
     not_ready: LabelledValues,
     clock_ahead: Option<f64>,
     /// Upper limit of each range in seconds, and the number of synced writes in it.
@@ -186,6 +191,8 @@ impl ReplicaValues {
             let count = control.commands().map(|command| u64::from(command.count(stage))).sum();
             (stage.as_str(), count)
         });
+        let started_at = control.node(status.node_id).map_or(control.clock(), |node| node.started_at);
+        let lost_since = Timestamp::from_millis(started_at.as_millis().saturating_sub(LOST_BEFORE_START.get()));
         Self {
             term: status.term,
             is_leader: status.role == Role::Leader,
@@ -200,6 +207,7 @@ impl ReplicaValues {
             commands: control.commands().count() as u64,
             owned: agents.active_on(status.node_id).into(),
             returning: control.returning_agents() as u64,
+            lost: control.lost_agents(lost_since) as u64,
             not_ready: not_ready.into(),
             clock_ahead: status.clock_ahead,
             sync_ranges: counters.log_sync_durations.ranges(),
@@ -245,6 +253,11 @@ impl Collector for ReplicaMetrics {
         gauge(name::COMMANDS, "Stored commands", values.commands)?;
         gauge(name::OWNED, "Active agents of this node", values.owned)?;
         gauge(name::RETURNING, "Agents that lost their node and have to connect again", values.returning)?;
+        gauge(
+            name::LOST,
+            "Agents that lost their node since an hour before this node started, and are still away",
+            values.lost,
+        )?;
         by_label(
             &mut encoder,
             name::NOT_READY,

@@ -1,5 +1,6 @@
 //! Parts of a request: query string, path and headers.
 
+pub(crate) mod agent_argument;
 pub(crate) mod consistency;
 pub(crate) mod declared;
 pub(crate) mod format;

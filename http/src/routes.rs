@@ -272,6 +272,7 @@ fn own_operations() -> Routes {
         .add(api::import::CommitImport, import::staging::commit)
         .add(api::import::DiscardImport, import::staging::discard)
         .add(api::import::ExportClientKeys, import::client_keys)
+        .add(api::import::ExportGroupFiles, config::group_files)
         .add(api::config::ExportConfig, config::export)
         .add(api::config::PlanConfig, config::plan)
         .add(api::config::ApplyConfig, config::apply)

@@ -235,6 +235,14 @@ class ChartTest(unittest.TestCase):
         self.assertEqual(tomllib.loads(files.read(files.config))["backup"], expected)
         self.assertEqual(files.read("oidc.secret"), "word")
 
+    def test_only_a_new_volume_for_backups_needs_recipients(self) -> None:
+        backup = {"volume": {"emptyDir": {"medium": "Memory"}}}
+        release = self.install(RELEASED_CHART)
+        with self.assertRaisesRegex(Refused, "backup.recipients.*adds a volume"):
+            release.helm(CHART, backup=backup)
+        release.helm(CHART, backup=backup | {"recipients": ["age1example"]})
+        self.install(RELEASED_CHART, backup=backup).helm(CHART, image=NEW_IMAGE)
+
     def test_last_release_upgrades_with_its_values(self) -> None:
         release = self.install(
             RELEASED_CHART,

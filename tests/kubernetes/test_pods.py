@@ -103,7 +103,7 @@ class PodsTest(unittest.TestCase):
         self.shell("in_cluster agents register late")
         self.set_values(cluster={"id": "muster-2"})
         self.assertIn("first stop all nodes", self.shell(f"{UPGRADE} --set restore=true", fails=True))
-        self.shell("helm uninstall muster --cascade foreground --wait")
+        self.shell(f"helm uninstall muster && kubectl wait --for=delete --timeout=120s pod {' '.join(PODS)}")
 
         *prepare, restore = block("muster container restore").splitlines()
         self.shell("\n".join(prepare))

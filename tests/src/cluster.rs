@@ -86,7 +86,11 @@ impl Cluster {
         raise_open_files();
         // The last release has open enrollment by default, and its clusters keep that in an upgrade.
         let is_last_release = std::env::var_os("MUSTER_PREVIOUS").is_some_and(|path| path == program.as_ref());
-        let settings = if is_last_release { settings.with("enrollment.allow_no_password", false) } else { settings };
+        let settings = if is_last_release {
+            settings.with("enrollment.allow_no_password", false)
+        } else {
+            settings.without_default_backups()
+        };
         let directory = tempfile::Builder::new().prefix("muster-test-").tempdir().expect("the directory is accessible");
         let root = directory.path();
         let ports = Ports::take();

@@ -19,7 +19,7 @@ pub use bad_entry::{BadEntry, Recovery};
 
 const DEADLINE: Duration = Duration::from_secs(60);
 
-const RUNBOOK: &str = include_str!("../../docs/operations/runbook.md");
+const LOST_NODE: &str = include_str!("../../docs/operations/lost-node.md");
 const MANUAL_SETUP: &str = include_str!("../../docs/reference/manual-setup.md");
 const MACHINES: &str = include_str!("runbook/machines.sh");
 

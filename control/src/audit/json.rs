@@ -1,8 +1,8 @@
 //! A record as JSON, and its hash.
 //!
-//! The hash covers the JSON that clients get, so they can check it with common tools: `docs/operations/audit.md`, "The hash
-//! chain". This JSON has sorted keys and no white space, as in RFC 8785. Never alter it: a new field may appear only in
-//! records of a new feature level.
+//! The hash covers the JSON that clients get, so they can check it with common tools: `docs/operations/audit.md`, "Verify the
+//! hash chain". This JSON has sorted keys and no white space, as in RFC 8785. Never alter it: a new field may appear only
+//! in records of a new feature level.
 
 use std::fmt;
 use std::fmt::{Display, Write as _};

@@ -6,7 +6,7 @@ use crate::base::FeatureLevel;
 
 macro_rules! actions {
     ($($number:literal $name:ident = $word:literal,)*) => {
-        /// An action that operations require a permission for (`docs/reference/wazuh-api.md`, sections 1.14 and 2.0).
+        /// An action that operations require a permission for (`docs/internals/wazuh-api.md`, sections 1.14 and 2.0).
         ///
         /// With strict permissions, the results of log entries depend on this list. So a new action needs a feature level
         /// of its own: see [`Action::since`].

@@ -70,9 +70,10 @@ impl FeatureLevel {
     /// A node that is no longer a witness stops draining.
     /// An agent's message numbers prove a lost restart, and a restart that the agent may have read waits for its slowest stop.
     /// New leases delay the timeout of a 5.x agent by only 2 minutes. The audit log records the ends of all commands.
-    /// Labels of an agent can have 2 KiB, and nodes report backups that lack a key.
+    /// Labels of an agent can have 2 KiB, and nodes report backups that lack a key, or whose key is on the node.
     /// The cluster records whether enrollment needs a password. No agent joins a group with secrets on its own word. The
     /// audit log records replaced agents, and lends its free space to active responses. Denials of `manager:` actions apply.
+    /// A command counts the selected agents that it skips.
     pub const V0_8: Self = Self(12);
     /// Newest level that this program supports.
     pub const NEWEST: Self = Self::V0_8;

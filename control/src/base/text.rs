@@ -196,6 +196,12 @@ impl GroupName {
         Self("default".into())
     }
 
+    /// Returns the empty group in which a Wazuh manager keeps the agents that wait for the default group. Wazuh would give
+    /// the default group, with its secrets, to an agent without a group. The cluster itself needs no such group.
+    pub fn waiting_group() -> Self {
+        Self("muster-waiting".into())
+    }
+
     /// Returns whether this is the default group.
     pub fn is_default(&self) -> bool {
         self.as_str() == "default"

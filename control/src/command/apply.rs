@@ -55,6 +55,10 @@ impl Control {
             Ok(split) => split,
             Err(refusal) => return Outcome::Refused(refusal),
         };
+        let wanted = match self.count_wanted(issue, &selected, context) {
+            Ok(wanted) => wanted.max(issue.selected.unwrap_or(0) as usize),
+            Err(refusal) => return Outcome::Refused(refusal),
+        };
         if let Err(refusal) = self.reserve_calendar(plan.as_ref(), &selected.0, context) {
             return Outcome::Refused(refusal);
         }
@@ -107,6 +111,7 @@ impl Control {
             rollout: plan.map(Rollout::new),
             state: RolloutState::default(),
             listed,
+            skipped: u32::try_from(wanted.saturating_sub(targets.len())).unwrap_or(u32::MAX),
             cancelled_by: None,
         };
         debug_assert_eq!(head.kind(), issue.kind, "`targets_of` refuses options of another kind");
@@ -126,6 +131,49 @@ impl Control {
         self.commands.insert(Command::new(head, deliveries), context.now);
         context.concerned.insert(id);
         Outcome::Issued(Issued { command: id, targets, refused, first_task })
+    }
+
+    /// Returns the value of [`IssueCommand::selected`] for a command whose selector is not narrowed yet. It is `None` if the
+    /// command would be refused, or the feature level does not count these agents.
+    pub fn count_selected(
+        &self,
+        issue: &IssueCommand,
+        plan: Option<&RolloutPlan>,
+        permissions: &Permissions,
+    ) -> Option<u32> {
+        let mut context = ApplyContext::new(self.index, self.clock, self.level);
+        context.set_permissions(permissions.clone());
+        let wanted = self.count_wanted(issue, &self.targets_of(issue, plan, &context).ok()?, &context).ok()?;
+        u32::try_from(wanted).ok().filter(|wanted| *wanted > 0)
+    }
+
+    /// Returns the number of agents that a user has selected and that need the command, whether they can get it or not.
+    fn count_wanted(
+        &self,
+        issue: &IssueCommand,
+        (targets, refused): &SelectedAgents,
+        context: &ApplyContext,
+    ) -> Result<usize, Refusal> {
+        if self.level < FeatureLevel::V0_8 || issue.triggered.is_some() {
+            return Ok(0);
+        }
+        let count = |refused: &[RefusedAgent]| {
+            refused.iter().filter(|refused| !matches!(refused.refusal, Refusal::Manager | Refusal::NotOlder)).count()
+        };
+        let has_all = || context.permissions.scope(issue.kind.action()).has_all_agents();
+        match &issue.selector {
+            Selector::Agents(_) => Ok(targets.len() + count(refused)),
+            Selector::All if issue.upgrade.is_none() && has_all() => Ok(self.agents.len()),
+            // These selectors leave out offline agents without a refusal.
+            _ => {
+                let (mut all, denied) = self.targets(issue, Offline::Wait, context)?;
+                if let Some(upgrade) = &issue.upgrade {
+                    let refusal = |id: AgentId| upgrade.refusal(&self.agents.get(id)?.info, self.level);
+                    all.retain(|id| refusal(*id) != Some(Refusal::NotOlder));
+                }
+                Ok(all.len() + count(&denied))
+            }
+        }
     }
 
     /// Returns the agents that the command would be for if its author issued it now. Also returns refusals for the
@@ -172,7 +220,7 @@ impl Control {
     }
 
     /// Returns the agents that can receive an active response. If the request selects all agents, the others are listed
-    /// as refused. The manager is skipped (`docs/reference/wazuh-api.md`, section 2.15).
+    /// as refused. The manager is skipped (`docs/internals/wazuh-api.md`, section 2.15).
     fn responders(
         &self,
         issue: &IssueCommand,

@@ -35,11 +35,16 @@ pub struct IssueCommand {
     /// Set if the node has delivered the triggered response by itself. The command then only records this.
     #[n(7)]
     pub direct: Option<DirectDelivery>,
+    /// Result of [`Control::count_selected`](crate::Control::count_selected) for the user's selector, if the proposer has
+    /// narrowed it.
+    #[n(8)]
+    pub selected: Option<u32>,
 }
 levels! { struct IssueCommand {
     FIRST: kind, selector, issuer, send_within, active_response, upgrade;
     WAZUH_COMPATIBILITY: triggered;
-    V0_5: direct
+    V0_5: direct;
+    V0_8: selected
 } }
 
 impl IssueCommand {
@@ -54,6 +59,7 @@ impl IssueCommand {
             upgrade: None,
             triggered: None,
             direct: None,
+            selected: None,
         }
     }
 }

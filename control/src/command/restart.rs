@@ -18,7 +18,7 @@
 //!
 //! - The owner wrote nothing, or the agent replied with one of the [`HARMLESS_ERRORS`].
 //! - The agent's message numbers show that it never read the restart. This *counting proof* needs no clock.
-//! - No reply to the restart has arrived, and the process of the probe still replies when the [`ReplyWatch`] ends. This *slow
+//! - No reply to the restart has arrived, and the process of the probe still replies when the `ReplyWatch` ends. This *slow
 //!   proof* makes the only assumption about time: an agent stops within [`Restart::stop_time`] of reading a restart.
 //!
 //! A restart whose `ok` has arrived is never repeated. The agent's stop script waits for each hung daemon in turn, so the old

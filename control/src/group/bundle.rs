@@ -68,11 +68,14 @@ impl Bundle {
 
     /// Returns the bytes of the bundle, in pieces that are shared with the state.
     pub fn pieces(&self) -> Vec<FileContent> {
-        self.pieces_with(|_, content| content.clone())
+        self.pieces_with(|_, _, content| content.clone())
     }
 
     /// Like [`Bundle::pieces`], with another content for each file of a group.
-    pub fn pieces_with(&self, content_of: impl Fn(&GroupName, &FileContent) -> FileContent) -> Vec<FileContent> {
+    pub fn pieces_with(
+        &self,
+        content_of: impl Fn(&GroupName, &FilePath, &FileContent) -> FileContent,
+    ) -> Vec<FileContent> {
         let head = text(format!("#{}\n!{} ar.conf\n", self.name(), self.ar_conf.len()));
         let mut pieces = vec![head, self.ar_conf.clone()];
         for (path, files) in self.overlaid() {
@@ -81,7 +84,7 @@ impl Bundle {
                 if path.is_agent_conf() && self.groups.len() > 1 {
                     parts.push(text(format!("<!-- Source file: {group}/{path} -->\n")));
                 }
-                parts.push(content_of(group, &file.content));
+                parts.push(content_of(group, &file.path, &file.content));
             }
             let bytes: usize = parts.iter().map(|part| part.len()).sum();
             pieces.push(text(format!("!{bytes} {path}\n")));

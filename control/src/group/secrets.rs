@@ -11,6 +11,8 @@ mod formats;
 use std::borrow::Cow;
 use std::ops::Range;
 
+use crate::group::FilePath;
+
 /// Text in place of a secret, as in Wazuh.
 pub const MASK: &str = "*****";
 
@@ -40,8 +42,24 @@ pub fn holds_secret(content: &[u8]) -> bool {
 /// Returns a file with the mask in place of each secret, or `None` if it has no secret. [`masked_line`] recognizes
 /// every result.
 pub fn masked(content: &[u8]) -> Option<Vec<u8>> {
+    with_masks(content, secret_values(content))
+}
+
+/// Like [`masked`], for a user who may read a file of a group but not its secrets.
+///
+/// Only a program knows which of its arguments are secrets, and agents accept files in any format. So this also masks each
+/// command in `agent.conf`, and other files as a whole.
+pub fn masked_for_reader(path: &FilePath, content: &[u8]) -> Option<Vec<u8>> {
+    if path.is_agent_conf() {
+        with_masks(content, secrets_and_commands(content))
+    } else {
+        (!content.is_empty()).then(|| MASK.into())
+    }
+}
+
+fn with_masks(content: &[u8], values: Vec<Range<usize>>) -> Option<Vec<u8>> {
     let (mut masked, mut copied) = (Vec::new(), None);
-    for value in secret_values(content) {
+    for value in values {
         if copied.is_none_or(|copied| copied < value.start) {
             masked.extend_from_slice(&content[copied.unwrap_or(0)..value.start]);
             masked.extend_from_slice(MASK.as_bytes());
@@ -53,7 +71,7 @@ pub fn masked(content: &[u8]) -> Option<Vec<u8>> {
     Some(if masked_line(&masked).is_some() { masked } else { MASK.into() })
 }
 
-/// Returns the number of the first line that has the mask in place of a secret.
+/// Returns the number of the first line that has the mask in place of a secret or a command.
 pub fn masked_line(content: &[u8]) -> Option<usize> {
     if content.trim_ascii() == MASK.as_bytes() {
         return Some(1);
@@ -61,7 +79,7 @@ pub fn masked_line(content: &[u8]) -> Option<usize> {
     if !as_text(content).contains(MASK) {
         return None;
     }
-    let value = secret_values(content).into_iter().find(|value| content[value.clone()] == *MASK.as_bytes())?;
+    let value = secrets_and_commands(content).into_iter().find(|value| content[value.clone()] == *MASK.as_bytes())?;
     Some(content[..value.start].split(|byte| *byte == b'\n').count())
 }
 
@@ -82,6 +100,13 @@ pub fn is_value(text: &str) -> bool {
 /// Returns the places of all secrets, ordered by their start. They may overlap.
 fn secret_values(content: &[u8]) -> Vec<Range<usize>> {
     let mut values = formats::values(&as_text(content));
+    values.sort_unstable_by_key(|value| value.start);
+    values
+}
+
+/// Like [`secret_values`], with the places of commands.
+fn secrets_and_commands(content: &[u8]) -> Vec<Range<usize>> {
+    let mut values = [secret_values(content), formats::commands(&as_text(content))].concat();
     values.sort_unstable_by_key(|value| value.start);
     values
 }
@@ -220,5 +245,17 @@ mod tests {
             let file = text.as_bytes();
             assert_eq!((holds_secret(file), masked(file), masked_line(file)), (false, None, None), "{text}");
         }
+    }
+
+    #[test]
+    fn reader_sees_no_command_and_no_other_file() {
+        let conf = "<command>a -x b --token c</command><!-- <command>d</command> --><log_format>command</log_format>";
+        let expected = "<command>*****</command><!-- <command>*****</command> --><log_format>command</log_format>";
+        for (path, expected) in [("agent.conf", expected), ("run.ps1", MASK)] {
+            let shown = masked_for_reader(&path.parse().unwrap(), conf.as_bytes()).unwrap();
+            assert_eq!(masked_line(&shown), Some(1), "an upload of the copy is refused");
+            assert_eq!(String::from_utf8(shown).unwrap(), expected);
+        }
+        assert!(!holds_secret(b"<command>a -x b</command>"), "exports and the members of a group do not change");
     }
 }

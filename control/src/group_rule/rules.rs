@@ -224,6 +224,11 @@ impl GroupRules {
         Some(GroupName::default_group()).filter(|default| !(agent.is_anonymous() && self.has_secrets(default)))
     }
 
+    /// Returns whether an agent has no group, and may not enter the default group.
+    pub fn withholds_default(&self, agent: &Agent) -> bool {
+        agent.groups.is_empty() && self.fallback_group(agent).is_none()
+    }
+
     /// Updates the groups of an agent whose session opens. Without a manual group, it enters its fallback group.
     pub(crate) fn follow_connected(&self, agent: &mut Agent, index: LogIndex, work: &Work) {
         if agent.manual_group_count() == 0 {

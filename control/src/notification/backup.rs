@@ -34,8 +34,11 @@ pub struct BackupStatus {
     /// Set if the backups are not encrypted, although the configuration has not chosen this.
     #[n(4)]
     pub lacks_key: Option<bool>,
+    /// Set if the node has generated the key of its backups, and the private key is still in its data directory.
+    #[n(5)]
+    pub exposes_key: Option<bool>,
 }
-levels! { struct BackupStatus { V0_3: interval, since, newest, failure; V0_8: lacks_key } }
+levels! { struct BackupStatus { V0_3: interval, since, newest, failure; V0_8: lacks_key, exposes_key } }
 
 /// Failed attempts to write a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]

@@ -67,9 +67,12 @@ impl SettingsDigest {
     /// Name of the part that is the version of the manager.
     pub const MANAGER_VERSION: &'static str = "the version of Wazuh";
 
-    /// Returns whether the part is a section of `ossec.conf`, or its scripts.
+    /// Name of the part that has the internal options of the analysis daemon.
+    pub const INTERNAL_OPTIONS: &'static str = "local_internal_options.conf";
+
+    /// Returns whether the part is a section of `ossec.conf`, its scripts, or the internal options.
     pub fn decides_detection(part: &str) -> bool {
-        part.ends_with('>')
+        part.ends_with('>') || part == Self::INTERNAL_OPTIONS
     }
 }
 

@@ -154,6 +154,7 @@ fn a_snapshot_contains_all_that_the_next_leader_needs() {
             newest: None,
             failure: None,
             lacks_key: None,
+            exposes_key: None,
         };
         let report = ReportBackups { node: node(number), status: Some(status) };
         script.apply(Change::Notify(NotifyChange::Backups(Shared::new(report))));

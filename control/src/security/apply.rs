@@ -1,4 +1,4 @@
-//! Changes of users, roles, policies and rules, and the token revocations that follow (`docs/reference/wazuh-api.md`, sections
+//! Changes of users, roles, policies and rules, and the token revocations that follow (`docs/internals/wazuh-api.md`, sections
 //! 1.2 and 2.20).
 
 mod api_keys;

@@ -1,4 +1,4 @@
-//! Reserved roles, policies and rules, which every cluster has from its start (`docs/reference/wazuh-api.md`, section 1.14).
+//! Reserved roles, policies and rules, which every cluster has from its start (`docs/internals/wazuh-api.md`, section 1.14).
 //!
 //! Ids follow the order of the tables. The results of log entries depend on these tables, so never change them. Add new
 //! objects by a separate change.

@@ -231,7 +231,7 @@ mod tests {
         assert!(scope(true, &[]).has_all_files(FileKind::Rules));
     }
 
-    /// The algorithm in `docs/reference/wazuh-api.md`, section 1.14: policies add resources to a set and remove them.
+    /// The algorithm in `docs/internals/wazuh-api.md`, section 1.14: policies add resources to a set and remove them.
     fn by_sets(base: bool, policies: &[PolicyBody], agents: &[(u32, Vec<&str>)]) -> Vec<bool> {
         let mut allowed: Vec<bool> = agents.iter().map(|_| base).collect();
         for policy in policies {

@@ -23,7 +23,7 @@ pub struct AddCommandQuery {
     pub groups: Vec<String>,
     /// Name of the new agent. Default: the host name.
     pub name: Option<String>,
-    /// Addresses at which the agent reaches the cluster, at most 32: `HOST` or `HOST:PORT`. Default: all nodes.
+    /// Addresses at which the agent reaches the cluster, at most 32: `HOST` or `HOST:PORT`. Default: the floating addresses, or all nodes.
     #[serde(default)]
     pub addresses: Vec<String>,
     /// Put the enrollment password into the command. It needs `cluster:update_config`.

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::commands::AgentDeliveries;
-use crate::query::{AGENT_ID, DURATION, PageQuery};
+use crate::query::{AGENT, DURATION, PageQuery};
 use crate::wazuh::agents::Agent;
 use crate::{ApiTimestamp, Confirmation, Items};
 
@@ -47,8 +47,8 @@ operations! {
 /// Parameters of [`ApproveReenrollment`].
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 pub struct ReenrollmentQuery {
-    /// Ids of the agents.
-    #[schemars(inner(pattern(AGENT_ID)))]
+    /// Ids or names of the agents.
+    #[schemars(inner(pattern(AGENT)))]
     pub agents_list: Vec<String>,
     /// Time for which the agents may enroll again, at most `30d`. `0s` withdraws the permission. Default: `1d`.
     #[schemars(pattern(DURATION))]

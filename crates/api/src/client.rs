@@ -117,6 +117,11 @@ impl<F: Frontend> Client<F> {
         &self.nodes
     }
 
+    /// Returns the URL of the node to which the next request goes.
+    pub fn current_node(&self) -> &str {
+        &self.nodes[self.node]
+    }
+
     /// Adds nodes that the client can use if others do not respond.
     pub fn add_nodes(&mut self, nodes: Vec<String>) {
         for node in nodes {

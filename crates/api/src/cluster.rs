@@ -60,7 +60,7 @@ pub struct AddMemberQuery {
 pub struct RemovalQuery {
     /// Value of `set_at` in an earlier response. The request fails if the members have changed since then.
     pub set_at: Option<u64>,
-    /// Remove the node although events wait in its spool. They never raise alerts.
+    /// Remove the node although events may wait in its spool. Required if the node has a manager and is down.
     #[serde(default)]
     pub discard_events: bool,
 }

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::query::{AGENT_ID, DryRunQuery, PageQuery};
+use crate::query::{AGENT, DryRunQuery, PageQuery};
 use crate::{ApiTimestamp, Confirmation, Failure};
 pub use affected::{AffectedAgent, AffectedAgents};
 pub use canaries::PlannedCanaries;
@@ -62,9 +62,9 @@ pub struct CommandQuery {
     /// Return only deliveries in these stages.
     #[serde(default)]
     pub stage: Vec<Stage>,
-    /// Return only the deliveries to the agents with these ids.
+    /// Return only the deliveries to the agents with these ids or names.
     #[serde(default)]
-    #[schemars(inner(pattern(AGENT_ID)))]
+    #[schemars(inner(pattern(AGENT)))]
     pub agents_list: Vec<String>,
     /// Page of the list.
     #[serde(flatten)]
@@ -158,6 +158,10 @@ pub struct Command {
     pub failures: Option<usize>,
     /// Number of deliveries.
     pub deliveries: usize,
+    /// Number of selected agents that got no delivery, for example because they were offline. Missing if there are none,
+    /// or if the caller may not read all agents. The outcome is not `succeeded` in that case either.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub skipped: Option<u32>,
     /// Number of deliveries in each stage.
     #[schemars(with = "BTreeMap<String, u32>")]
     pub stages: BTreeMap<Stage, u32>,
@@ -220,9 +224,9 @@ keywords! {
 keywords! {
     /// Result of a command whose deliveries have ended.
     CommandOutcome {
-        /// No delivery failed.
+        /// No delivery failed, and no selected agent was skipped.
         Succeeded = "succeeded",
-        /// Some deliveries failed, and others succeeded.
+        /// Some deliveries succeeded, and others failed or selected agents were skipped.
         PartlyFailed = "partly_failed",
         /// Deliveries failed, and none succeeded. Or no selected agent could get the command.
         Failed = "failed",

@@ -1,4 +1,4 @@
-//! Formats of successful responses of the Wazuh API (`docs/reference/wazuh-api.md`, sections 1.10 and 1.11).
+//! Formats of successful responses of the Wazuh API (`docs/internals/wazuh-api.md`, sections 1.10 and 1.11).
 
 use std::fmt;
 

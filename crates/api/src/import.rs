@@ -14,6 +14,9 @@ pub use security::{
     SecurityImportResult, UserImport,
 };
 
+/// Start of a comment in the exported `client.keys`. The id of an agent that must not get the default group follows.
+pub const WAITING_COMMENT: &str = "# waits for a group: ";
+
 operations! {
     /// Imports agents of a Wazuh manager.
     ImportAgents: POST "/v1/import/agents" query PartQuery with ImportBatch -> AgentImportResult {
@@ -31,6 +34,8 @@ operations! {
     DiscardImport(import): DELETE "/v1/imports/{import}" -> Confirmation { actions: &["agent:import"] };
     /// Returns all agents with their keys, in the format of `client.keys`.
     ExportClientKeys: GET "/v1/export/client-keys" -> Raw { actions: &["agent:export"], media_types: &["text/plain"] };
+    /// Returns the current files of all groups that the caller may read, as a tar archive of a manager's `etc/shared`.
+    ExportGroupFiles: GET "/v1/export/group-files" -> Raw { media_types: &["application/x-tar"] };
 }
 
 /// Parameters of a request that can be a part of an import.

@@ -54,13 +54,20 @@ pub struct Declaration {
     pub status: u16,
     /// Whether clients should use another operation.
     pub is_deprecated: bool,
+    /// Name of the operation's type.
+    type_name: &'static str,
     comment: &'static str,
     response: fn(&mut SchemaGenerator) -> Schema,
 }
 
 impl Declaration {
     /// Creates a declaration for a response of type `T` with status 200.
-    pub(crate) const fn new<T: JsonSchema>(method: &'static str, path: &'static str, comment: &'static str) -> Self {
+    pub(crate) const fn new<T: JsonSchema>(
+        type_name: &'static str,
+        method: &'static str,
+        path: &'static str,
+        comment: &'static str,
+    ) -> Self {
         let response = SchemaGenerator::subschema_for::<T>;
         Self {
             method,
@@ -70,6 +77,7 @@ impl Declaration {
             media_types: &[],
             status: 200,
             is_deprecated: false,
+            type_name,
             comment,
             response,
         }
@@ -78,6 +86,19 @@ impl Declaration {
     /// Returns the method and the path as in the OpenAPI document, such as `GET /agents/{agent_id}/key`.
     pub fn name(&self) -> String {
         format!("{} {}", self.method, self.path.replace("{*", "{"))
+    }
+
+    /// Returns the id in the OpenAPI document, such as `get_agent_key` for `GetAgentKey`. Generated clients use it as the
+    /// name of a function, so renaming the type of an operation breaks their callers.
+    pub fn id(&self) -> String {
+        let mut id = String::new();
+        for letter in self.type_name.chars() {
+            if letter.is_ascii_uppercase() && !id.is_empty() {
+                id.push('_');
+            }
+            id.push(letter.to_ascii_lowercase());
+        }
+        id
     }
 
     /// Returns what the operation does.
@@ -127,8 +148,12 @@ macro_rules! operations {
 
                 const DECLARATION: $crate::Declaration = {
                     #[allow(unused_mut)]
-                    let mut declaration =
-                        $crate::Declaration::new::<$response>(stringify!($method), $path, concat!($($comment),+));
+                    let mut declaration = $crate::Declaration::new::<$response>(
+                        stringify!($name),
+                        stringify!($method),
+                        $path,
+                        concat!($($comment),+),
+                    );
                     $($(declaration.$field = $value;)+)?
                     $(
                         static PARAMETERS: std::sync::LazyLock<Vec<$crate::query::ParameterSpec>> =

@@ -14,6 +14,9 @@ pub const MAX_LIMIT: u32 = 100_000;
 /// Pattern of an agent id.
 pub const AGENT_ID: &str = "^[0-9]{3,}$";
 
+/// Pattern of an agent below `/v1`: its id or its name. A name that has only digits needs the prefix `name:`.
+pub const AGENT: &str = "^([0-9]{3,}|name:[A-Za-z0-9_.%-]+|[0-9]*[A-Za-z_.%-][A-Za-z0-9_.%-]*)$";
+
 /// Pattern of a group name.
 pub const GROUP_NAME: &str = r"^(?!(\.|\.\.|all)$)[A-Za-z0-9._-]+$";
 

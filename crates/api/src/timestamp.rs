@@ -1,4 +1,4 @@
-//! Timestamps in responses: ISO 8601 in UTC, in the formats of `docs/reference/wazuh-api.md`, section 1.4.
+//! Timestamps in responses: ISO 8601 in UTC, in the formats of `docs/internals/wazuh-api.md`, section 1.4.
 
 pub(crate) mod point_in_time;
 

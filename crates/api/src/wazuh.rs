@@ -1,4 +1,4 @@
-//! Operations of the Wazuh 4.x REST API that muster implements (`docs/reference/wazuh-api.md`).
+//! Operations of the Wazuh 4.x REST API that muster implements (`docs/internals/wazuh-api.md`).
 //!
 //! Wazuh defines most keywords in these responses, such as the roles of nodes. Only an enum that muster defines has a
 //! variant for keywords of later versions.

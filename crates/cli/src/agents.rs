@@ -37,7 +37,7 @@ pub enum AgentsCommand {
     Show(AgentArgs<OutputArgs>),
     /// Lists the labels that agents report, most frequent first.
     Labels(label::LabelsArgs),
-    /// Prints a command that installs a Wazuh agent on a machine, enrolls it, and connects it to all nodes.
+    /// Prints a command that installs a Wazuh agent on a machine, enrolls it, and connects it to the cluster.
     AddCommand(add_command::AddCommandArgs),
     /// Restarts agents, and shows the progress. If you press Ctrl-C, the rollout continues in the background.
     Restart(rollout::RolloutArgs),

@@ -26,6 +26,7 @@ use muster_api::cluster::{
 };
 
 pub use args::ClusterCommand;
+pub use wait::check_reconnected;
 
 use crate::client::{Client, ClusterArgs, CommonArgs, names};
 use crate::failure::{Exit, Failure};

@@ -133,6 +133,10 @@ async fn list(args: &ListArgs) -> anyhow::Result<()> {
     let (finished, page) = (args.running.then_some(false), PageQuery::first(args.limit));
     let request = ListCommands::request(&CommandsQuery { finished, page, ..CommandsQuery::default() });
     let response = args.common.cluster.log_in().await?.send(request.keep_json()).await?;
+    let total = response.value.total;
+    if total > args.limit as usize {
+        eprintln!("showing only the newest {} of {total} commands; raise --limit to list or sort more", args.limit);
+    }
     let commands = received_field!(response, commands).into_items();
     args.common.output.print(commands, &COLUMNS, |command| cell(&command.id))
 }

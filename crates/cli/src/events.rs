@@ -172,7 +172,7 @@ mod tests {
 
     #[test]
     fn events_continue_after_a_lost_majority() {
-        let refused = |status| anyhow::Error::new(Refusal { status, detail: String::new() }).context("/v1/watch");
+        let refused = |status| anyhow::Error::new(Refusal::new(status, "")).context("/v1/watch");
         assert!(is_connection_lost(&refused(StatusCode::SERVICE_UNAVAILABLE)));
         assert!(!is_connection_lost(&refused(StatusCode::FORBIDDEN)));
     }

@@ -71,7 +71,7 @@ async fn export(args: &ExportArgs) -> anyhow::Result<()> {
         note(format!("{}: {} agents\n", path.display(), file.agents.len()))?;
         result["client_keys"] = json!({ "path": path.to_string_lossy(), "agents": file.agents.len() });
         if let Some(path) = &args.agent_groups {
-            write_directory(path, async |partial| memberships::write(&mut client, &file, partial).await).await?;
+            write_directory(path, async |partial| memberships::write(&mut client, &file, &text, partial).await).await?;
             note(format!("{}: groups of {} agents\n", path.display(), file.agents.len()))?;
             result["agent_groups"] = json!({ "path": path.to_string_lossy(), "agents": file.agents.len() });
         }

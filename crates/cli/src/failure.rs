@@ -112,7 +112,7 @@ mod tests {
         assert_eq!(Failure::new(Exit::Other, mistake()).exit, Exit::Usage);
         assert_eq!(Failure::of_request(mistake()).exit, Exit::Usage);
         assert_eq!(Failure::of_request(anyhow::Error::msg("refused")).exit, Exit::Other);
-        let no_majority = Refusal { status: StatusCode::SERVICE_UNAVAILABLE, detail: "no majority".to_owned() };
+        let no_majority = Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "no majority");
         assert_eq!(Failure::of_request(anyhow::Error::new(no_majority).context("/agents")).exit, Exit::Port);
     }
 

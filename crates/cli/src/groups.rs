@@ -13,6 +13,7 @@ pub(crate) mod windows;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use muster_api::client::Refusal;
 use muster_api::groups::ConfigurationFinding;
 use muster_wazuh::agent_conf::{AgentConf, Cause, Findings, MAX_SIZE, ReadError, Severity, from_upload};
 use serde_json::json;
@@ -91,6 +92,9 @@ pub struct CheckArgs {
     output: ResultOutput,
 }
 
+/// Error codes for an `agent.conf` that agents would reject.
+const REJECTED_CONFIGURATION: [u16; 3] = [1113, 1114, 1115];
+
 /// Runs `muster groups`.
 ///
 /// # Errors
@@ -115,7 +119,11 @@ pub async fn run(command: &GroupsCommand) -> Result<(), Failure> {
         GroupsCommand::Remove(args) => manage::remove(args).await,
         GroupsCommand::Configure(args) => manage::configure(args).await,
     };
-    result.map_err(Failure::of_request)
+    result.map_err(|error| {
+        let code = error.downcast_ref::<Refusal>().and_then(|refusal| refusal.code);
+        let is_rejected = code.is_some_and(|code| REJECTED_CONFIGURATION.contains(&code));
+        if is_rejected { Failure::new(Exit::Data, error) } else { Failure::of_request(error) }
+    })
 }
 
 fn check(args: &CheckArgs) -> Result<(), Failure> {

@@ -30,6 +30,7 @@ use std::path::Path;
 use anyhow::Context;
 use muster_api::client::{NoMajority, is_unavailable};
 use muster_api::import::{ImportCommitResult, ImportReport, ImportSecurity, PartQuery, SecurityImport};
+use muster_api::ruleset::{ChangeState, LoadState};
 use muster_api::wazuh::groups::ListGroups;
 use muster_control::{AgentId, AgentInfo, GroupName};
 use serde_json::json;
@@ -40,7 +41,7 @@ use crate::client::{Client, MAX_LIMIT, items};
 use crate::failure::{Exit, Failure};
 use crate::output::ResultOutput;
 use crate::ruleset::plan::RulesetPlan;
-use crate::ruleset::status;
+use crate::ruleset::{push, status};
 use agent_upload::Store;
 use files_report::FilesReport;
 use group_files::GroupDirectories;
@@ -66,9 +67,14 @@ pub async fn run(args: &ImportArgs) -> Result<(), Failure> {
         check_without_group_files(&mut client, args, plan).await?;
     }
     let mut found = Found { agents: None, files: None, rbac: None, ruleset: None };
+    let mut needs_trial = false;
     if let Some(local) = &ruleset {
-        let plan = RulesetPlan::new(local, &status::read(&mut client).await.map_err(failed)?);
-        found.ruleset = Some(RulesetReport { plan, is_written: false });
+        let status = status::read(&mut client).await.map_err(failed)?;
+        let changes = RulesetPlan::new(local, &status);
+        // Files that join a ruleset in use may never have been loaded. A first import brings a manager's working files.
+        let is_in_use = changes.open_folders.is_empty() && status.hosts.iter().any(|it| it.state == LoadState::Loaded);
+        needs_trial = is_in_use && plan.is_none() && !changes.new.is_empty();
+        found.ruleset = Some(RulesetReport { plan: changes, is_written: false });
     }
     let mut transfer = Transfer::begin(&mut client);
     if let Some(plan) = &*plan {
@@ -83,7 +89,13 @@ pub async fn run(args: &ImportArgs) -> Result<(), Failure> {
         found.show(args.output, false).map_err(failed)?;
         return Err(Failure::message(Exit::Data, stopped(found.conflicts(), "nothing was written")));
     }
-    if !args.dry_run {
+    if let Some(report) = found.ruleset.as_mut().filter(|_| needs_trial && !args.dry_run) {
+        let change = push::send(transfer.client(), &report.parts()).await.map_err(Failure::of_request)?;
+        if change.state == ChangeState::Refused {
+            return Err(push::refusal(change));
+        }
+        report.is_written = true;
+    } else if !args.dry_run {
         let is_applied = apply(&mut transfer, args, plan.as_ref(), &mut found).await.map_err(failed)?;
         if !is_applied {
             found.show(args.output, false).map_err(failed)?;

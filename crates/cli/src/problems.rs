@@ -45,7 +45,7 @@ pub struct ProblemsArgs {
 /// # Errors
 /// Fails if the cluster is unreachable or refuses the request.
 pub async fn run(args: &ProblemsArgs) -> anyhow::Result<()> {
-    let response = read(args).await?;
+    let (response, node) = read(args).await?;
     if !response.value.complete {
         eprintln!("The list is limited to what you have permission to read.");
     }
@@ -58,16 +58,17 @@ pub async fn run(args: &ProblemsArgs) -> anyhow::Result<()> {
         }
     }
     if args.advice {
-        let texts: Vec<_> = problems.iter().map(|problem| with_advice(&problem.value)).collect();
+        let texts: Vec<_> = problems.iter().map(|problem| with_advice(&problem.value, node.as_deref())).collect();
         return Ok(print(&texts.join("\n"))?);
     }
     args.common.output.print(problems, &columns(stdout().is_terminal()), |problem| cell(&problem.kind))
 }
 
-async fn read(args: &ProblemsArgs) -> anyhow::Result<Received<Problems>> {
+/// Returns the problems, and the URL of the node that sent them. Without a quorum, the URL is not known.
+async fn read(args: &ProblemsArgs) -> anyhow::Result<(Received<Problems>, Option<String>)> {
     let (cluster, request) = (&args.common.cluster, ListProblems::request(&PageQuery::first(MAX_LIMIT)).keep_json());
     let error = match cluster.log_in().await {
-        Ok(mut client) => return client.send(request).await,
+        Ok(mut client) => return Ok((client.send(request).await?, Some(client.current_node().to_owned()))),
         Err(error) => error,
     };
     let mut local = if is_unavailable(&error) { cluster.read_stale(request).await } else { None };
@@ -75,14 +76,20 @@ async fn read(args: &ProblemsArgs) -> anyhow::Result<Received<Problems>> {
         let diagnostics = args.local.without_quorum(cluster).await;
         local = diagnostics.and_then(|all| serde_json::from_str(all.nodes.first()?.files.get(PROBLEMS_FILE)?).ok());
     }
-    local.inspect(|_| eprintln!("{LOCAL_ANSWER}")).ok_or(error)
+    local.inspect(|_| eprintln!("{LOCAL_ANSWER}")).map(|problems| (problems, None)).ok_or(error)
 }
 
-/// Returns a problem with its steps.
-fn with_advice(problem: &ClusterProblem) -> String {
+/// Returns a problem with its steps. Pages of the manual become their URLs on `node`.
+fn with_advice(problem: &ClusterProblem, node: Option<&str>) -> String {
     let mut lines = vec![format!("{}: {}", problem.kind, problem.detail)];
     for (number, step) in (1..).zip(&problem.advice.steps) {
-        lines.push(format!("  {number}. {}", step.text));
+        let words = step.text.split(' ').map(|word| match node {
+            Some(node) if (word.starts_with("docs/") || word.starts_with("deploy/")) && word.contains(".md") => {
+                format!("{node}/manual/{word}")
+            }
+            _ => word.to_owned(),
+        });
+        lines.push(format!("  {number}. {}", words.collect::<Vec<_>>().join(" ")));
         lines.extend(step.command.lines().map(|line| format!("       {line}")));
     }
     lines.iter().map(|line| escaped(line) + "\n").collect()
@@ -109,7 +116,15 @@ mod tests {
         let advice = json!({ "action": "Fix", "steps": [{ "text": "Run these.", "command": "one\ntwo" }] });
         let problem = json!({ "kind": "later", "severity": "warning", "detail": "It is broken.", "advice": advice });
         let expected = "later: It is broken.\n  1. Run these.\n       one\n       two\n";
-        assert_eq!(with_advice(&serde_json::from_value(problem).unwrap()), expected);
+        assert_eq!(with_advice(&serde_json::from_value(problem).unwrap(), None), expected);
+    }
+
+    #[test]
+    fn advice_links_to_the_manual_of_the_node() {
+        let advice = json!({ "action": "Fix", "steps": [{ "text": "See docs/README.md now.", "command": "" }] });
+        let problem = json!({ "kind": "later", "severity": "warning", "detail": "It is broken.", "advice": advice });
+        let text = with_advice(&serde_json::from_value(problem).unwrap(), Some("https://node-1:55000"));
+        assert!(text.ends_with("1. See https://node-1:55000/manual/docs/README.md now.\n"), "{text}");
     }
 
     #[test]

@@ -22,7 +22,7 @@ pub async fn download(cluster: &ClusterArgs, file: &mut impl Write, path: &Path)
     let write = |part: &[u8]| {
         bytes += part.len();
         if shown.elapsed() >= DISPLAY_INTERVAL {
-            eprintln!("saved {}", size(bytes));
+            eprintln!("{}", progress(bytes));
             shown = Instant::now();
         }
         file.write_all(part).with_context(|| format!("cannot write {}", path.display()))
@@ -31,13 +31,14 @@ pub async fn download(cluster: &ClusterArgs, file: &mut impl Write, path: &Path)
     Ok(())
 }
 
-/// Returns a number of bytes in a unit in which it is not zero.
-fn size(bytes: usize) -> String {
-    match bytes {
+/// Returns a line of progress, in a unit in which the number is not zero. In a log, it must not look like the result.
+fn progress(bytes: usize) -> String {
+    let size = match bytes {
         ..1_000 => format!("{bytes} bytes"),
         1_000..1_000_000 => format!("{} kB", bytes / 1_000),
         _ => format!("{:.1} MB", bytes as f64 / 1e6),
-    }
+    };
+    format!("downloading: {size} so far")
 }
 
 #[cfg(test)]
@@ -46,6 +47,7 @@ mod tests {
 
     #[test]
     fn small_snapshot_has_a_size() {
-        assert_eq!([512, 32_400, 2_460_000].map(size), ["512 bytes", "32 kB", "2.5 MB"]);
+        let expected = ["512 bytes", "32 kB", "2.5 MB"].map(|size| format!("downloading: {size} so far"));
+        assert_eq!([512, 32_400, 2_460_000].map(progress), expected);
     }
 }

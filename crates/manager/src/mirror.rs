@@ -139,6 +139,7 @@ impl Mirror {
         let before = std::mem::replace(&mut self.control, self.replica.view().control);
         let control = &*self.control;
         let mut has_new_keys = control.last_agent() != before.last_agent();
+        let has_new_groups = !group_names(control).eq(group_names(&before)) || has_new_waiting_agent(&before, control);
         for change in control.agents().versions_since(before.agents()) {
             let (old, new) = (change.before.map(|agent| &**agent), change.after.map(|agent| &**agent));
             // A keepalive without news does not change the revision.
@@ -148,7 +149,6 @@ impl Mirror {
                 self.rows.add(if is_connected { Priority::ChangedSession } else { Priority::Changed }, agent.id);
             }
         }
-        let has_new_groups = !group_names(control).eq(group_names(&before));
         let is_due = self.next_files_check <= Instant::now();
         if is_due {
             self.next_files_check = Instant::now() + FILES_INTERVAL;
@@ -183,6 +183,44 @@ fn has_same_key_line(one: &Agent, other: &Agent) -> bool {
     (&one.name, one.own_name(), &one.address, &one.key) == (&other.name, other.own_name(), &other.address, &other.key)
 }
 
+/// Returns whether an agent has begun to wait for the default group. Its row then needs the waiting group.
+fn has_new_waiting_agent(before: &Control, control: &Control) -> bool {
+    let (default, earlier, rules) = (GroupName::default_group(), before.group_rules(), control.group_rules());
+    match (earlier.has_secrets(&default), rules.has_secrets(&default)) {
+        (_, false) => false,
+        // The first secret changes no agent.
+        (false, true) => control.waiting_group().is_some(),
+        (true, true) => control.agents().versions_since(before.agents()).any(|change| {
+            change.after.is_some_and(|agent| rules.withholds_default(agent))
+                && !change.before.is_some_and(|agent| earlier.withholds_default(agent))
+        }),
+    }
+}
+
 fn group_names(control: &Control) -> impl Iterator<Item = &GroupName> {
     control.groups().map(|group| &group.name)
+}
+
+#[cfg(test)]
+mod tests {
+    use muster_control::{AgentId, AgentInfo, Change, EnrollAgent};
+
+    use super::testing::State;
+    use super::*;
+
+    #[test]
+    fn groups_are_repaired_only_when_an_agent_begins_to_wait() {
+        let mut state = State::new();
+        let mut begins = |change: &dyn Fn(&mut State)| {
+            let before = state.control.clone();
+            change(&mut state);
+            has_new_waiting_agent(&before, &state.control)
+        };
+        let enrollment = || EnrollAgent::new("early".parse().unwrap(), "7".repeat(64).parse().unwrap());
+        let anonymous = || Change::EnrollAgent(EnrollAgent { is_anonymous: Some(true), ..enrollment() });
+        assert!(!begins(&|state| state.apply(anonymous())));
+        assert!(begins(&State::add_default_secret));
+        assert!(!begins(&|state| state.connect(AgentId::new(1), AgentInfo::default())));
+        assert!(begins(&|state| _ = state.enroll_waiting("late", &"8".repeat(64))));
+    }
 }

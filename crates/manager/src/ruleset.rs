@@ -117,7 +117,7 @@ impl Follower {
             return false;
         }
         if let Some(trial) = self.own_trial(ruleset) {
-            self.try_change(ruleset, trial).await;
+            self.try_change(ruleset, trial, view.control.has_next_host(trial)).await;
             return false;
         }
         let (state, mut messages) = self.host.load(ruleset).await;
@@ -141,8 +141,12 @@ impl Follower {
             || self.replica.propose(Change::Ruleset(RulesetChange::Report(Shared::new(report)))).await.is_ok()
     }
 
-    async fn try_change(&mut self, ruleset: &Ruleset, trial: &RulesetTrial) {
-        let (verdict, messages) = self.host.try_change(ruleset, trial).await;
+    async fn try_change(&mut self, ruleset: &Ruleset, trial: &RulesetTrial, has_next_host: bool) {
+        let declined = if has_next_host { self.host.decline_trial(ruleset).await } else { None };
+        let (verdict, messages) = match declined {
+            Some(declined) => declined,
+            None => self.host.try_change(ruleset, trial).await,
+        };
         tracing::info!(change = %trial.change, ?verdict, "change of the ruleset tried");
         let report =
             TrialReport { change: trial.change, node: self.replica.node_id(), verdict, messages: limited(&messages) };

@@ -4,6 +4,7 @@
 //! hide that a backup is late.
 
 mod directory;
+pub(crate) mod generated_key;
 mod metrics;
 mod mount_point;
 mod report;
@@ -35,9 +36,10 @@ impl Backups {
         let (data_dir, reserve_bytes) = (config.node.data_dir.clone(), config.raft.disk_reserve_bytes);
         let directory =
             BackupDirectory::new(backup.clone(), &config.cluster.id, config.node.id, data_dir, reserve_bytes);
+        let lacks_key = directory.lacks_key();
         let metrics = BackupMetrics::register(registry, backup.interval);
         tasks.spawn(Schedule::new(replica.clone(), directory, backup.interval, metrics).run(progress));
-        tasks.spawn(report::run(replica.clone(), backup.interval.into(), backup.lacks_key, reported));
+        tasks.spawn(report::run(replica.clone(), backup.interval.into(), lacks_key, reported));
         Self(tasks)
     }
 

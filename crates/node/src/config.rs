@@ -224,6 +224,7 @@ impl Config {
             return Err(missing("enrollment.ssl_agent_ca", "enrollment.ssl_verify_host"));
         }
         enrollment.uses_cluster_password = !has_credentials && !enrollment.allow_no_password;
+        self.place_backups();
         self.floating.check()?;
         self.https_agents.check(&self.peers)?;
         self.events.check(self.manager.as_ref())?;

@@ -2,7 +2,8 @@
 //!
 //! That image replaces `ossec.conf` at each start, and only some folders of the manager are volumes. So the setup lasts as
 //! long as the container runs: each start derives it from the unchanged files, and each stop undoes it.
-//! `container/entrypoint.sh` connects these commands to the init system of the image.
+//! `container/entrypoint.sh` connects these commands to the init system of the image. The node cannot have a
+//! container of its own, because it needs the manager's programs to set up and check the manager.
 
 mod admin;
 #[expect(clippy::disallowed_methods, reason = "it runs in muster's own image, without a manager")]
@@ -62,8 +63,9 @@ pub(crate) enum ContainerCommand {
     /// Adds muster to the Compose files of wazuh-docker 4.14, or updates them. It starts and stops nothing.
     ///
     /// Run it on the host, or let deploy/wazuh-docker/install.sh run it from the image. It writes DIRECTORY/muster, and
-    /// COMPOSE_FILE and MUSTER_IMAGE in DIRECTORY/.env. The first run also replaces the published API password of
-    /// wazuh-docker. See docs/operations/containers.md.
+    /// COMPOSE_FILE, MUSTER_IMAGE and MUSTER_STATE in DIRECTORY/.env. Secrets and backups go to MUSTER_STATE, by
+    /// default ~/muster-state-PROJECT. The first run also replaces the published API password of wazuh-docker. See
+    /// docs/operations/containers.md.
     WazuhDocker(WazuhDockerArgs),
     /// Copies muster and its libraries into a volume, and adds an entrypoint for the Wazuh manager image.
     Install {
@@ -110,7 +112,7 @@ async fn health(layout: &Layout) -> anyhow::Result<()> {
     let (config, home) = (Config::load(&layout.config())?, layout.home());
     let (node, daemons) = tokio::join!(local_state(&config), check::daemons(&home));
     let (_, reason) = node.context("the node does not answer")?;
-    match reason.or_else(|| daemons.into_iter().find(|finding| !finding.ok).map(|finding| finding.detail)) {
+    match reason.or_else(|| daemons.into_iter().find(|finding| finding.has_failed()).map(|finding| finding.detail)) {
         Some(fault) => bail!("{fault}; `muster manager check` names the fix"),
         None => Ok(()),
     }

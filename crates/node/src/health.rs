@@ -9,6 +9,7 @@ use clap::Args;
 use muster_api::Operation;
 use muster_api::client::error_detail;
 use muster_api::probes::{CheckReadiness, GetMetrics};
+use muster_cli::cluster::check_reconnected;
 use muster_cli::input::duration;
 use muster_cli::output::ResultOutput;
 use reqwest::{Client, Response};
@@ -30,6 +31,12 @@ const NOT_READY_CHECKS: usize = 15;
 /// Metric with the number of agents that have to connect again.
 const RETURNING: &str = "muster_agents_returning ";
 
+/// Metric that also counts the agents that are no longer expected. It does not fall with time, so a repeated command fails again.
+const LOST: &str = "muster_agents_lost ";
+
+/// Metric with the number of active agents.
+const ACTIVE: &str = "muster_agents{status=\"active\"} ";
+
 /// Arguments of `muster health`.
 #[derive(Debug, Args)]
 pub(crate) struct HealthArgs {
@@ -37,8 +44,8 @@ pub(crate) struct HealthArgs {
     #[arg(long, value_name = "FILE", default_value = "/etc/muster/muster.toml")]
     pub(crate) config: PathBuf,
     /// Also wait up to this long for agents to reconnect after a node restart. Use this option before you restart the
-    /// next node. The command gives up on an agent after three minutes, and stops waiting if the node is not ready for
-    /// 15 seconds.
+    /// next node. The command gives up on an agent after three minutes, but fails if more than a third of all agents
+    /// have not reconnected. It stops waiting if the node is not ready for 15 seconds.
     #[arg(long, value_parser = duration::parse, value_name = "TIME")]
     pub(crate) await_agents: Option<Duration>,
     #[command(flatten)]
@@ -98,7 +105,12 @@ enum NotReadyReason {
     NoNumber,
     /// Number of agents that have to connect again.
     #[error("{0} agents are not connected again yet")]
-    MissingAgents(u64),
+    MissingAgents(usize),
+    /// Too many agents have not connected again in time.
+    #[error(
+        "{0}; `muster agents list --status pending,disconnected` shows them: repair them, or remove those that are gone"
+    )]
+    LostAgents(String),
 }
 
 impl NotReadyReason {
@@ -107,7 +119,7 @@ impl NotReadyReason {
         match self {
             Self::NotReady(_) => true,
             Self::NoResponse(error) => error.is_connect(),
-            Self::NoNumber | Self::MissingAgents(_) => false,
+            Self::NoNumber | Self::MissingAgents(_) | Self::LostAgents(_) => false,
         }
     }
 }
@@ -151,11 +163,13 @@ impl LocalNode {
     async fn check_agents(&self) -> Result<(), NotReadyReason> {
         self.check_ready().await?;
         let metrics = self.get::<GetMetrics>().await?.error_for_status()?.text().await?;
-        match returning_agents(&metrics) {
-            Some(0) => Ok(()),
-            Some(number) => Err(NotReadyReason::MissingAgents(number)),
-            None => Err(NotReadyReason::NoNumber),
+        let number = |name| metric(&metrics, name).ok_or(NotReadyReason::NoNumber);
+        let returning = number(RETURNING)?;
+        if returning > 0 {
+            return Err(NotReadyReason::MissingAgents(returning));
         }
+        let (lost, active) = (number(LOST)?, number(ACTIVE)?);
+        check_reconnected(active + lost, active).map_err(|error| NotReadyReason::LostAgents(error.to_string()))
     }
 
     async fn check_ready(&self) -> Result<(), NotReadyReason> {
@@ -172,9 +186,9 @@ impl LocalNode {
     }
 }
 
-/// Returns the number of agents that have to connect again, from the metrics of a node.
-fn returning_agents(metrics: &str) -> Option<u64> {
-    metrics.lines().find_map(|line| line.strip_prefix(RETURNING)?.parse().ok())
+/// Returns the value of one metric of a node.
+fn metric(metrics: &str, name: &str) -> Option<usize> {
+    metrics.lines().find_map(|line| line.strip_prefix(name)?.parse().ok())
 }
 
 /// Returns the address at which this machine reaches its own server.
@@ -206,14 +220,20 @@ mod tests {
     /// The node closes the connection.
     const NO_RESPONSE: MockResponse = (0, "");
 
+    const FEW_LOST: MockResponse =
+        (200, "muster_agents_returning 0\nmuster_agents_lost 3\nmuster_agents{status=\"active\"} 6\n");
+    const MANY_LOST: MockResponse =
+        (200, "muster_agents_returning 0\nmuster_agents_lost 4\nmuster_agents{status=\"active\"} 5\n");
+
     /// Replies for one check, and the error after the time limit.
-    const FAILED_CHECKS: [(&[MockResponse], &str); 6] = [
+    const FAILED_CHECKS: [(&[MockResponse], &str); 7] = [
         (&[NO_RESPONSE], "no valid response from the node: "),
         (&[NO_LEADER], "not ready: no leader"),
         (&[READY, NO_RESPONSE], "no valid response from the node: "),
         (&[READY, (503, "muster_agents_returning 0\n")], "no valid response from the node: "),
         (&[READY, (200, "muster_raft_term 1\n")], "the node does not report how many agents are missing"),
         (&[READY, (200, "muster_agents_returning 2\n")], "2 agents are not connected again yet"),
+        (&[READY, MANY_LOST], "4 of 9 agents did not reconnect"),
     ];
 
     /// Starts a node that sends one reply per connection. The task ends after the last one and keeps the port.
@@ -242,7 +262,7 @@ mod tests {
     #[tokio::test]
     async fn the_wait_for_agents_continues_after_failed_checks() {
         let mut responses = FAILED_CHECKS.map(|(responses, _)| responses).concat();
-        responses.extend([READY, (200, "muster_agents_returning 0\n")]);
+        responses.extend([READY, FEW_LOST]);
         let (node, served) = node(responses).await;
         node.await_agents(DEADLINE).await.unwrap();
         timeout(DEADLINE, served).await.expect("the wait did not end early").unwrap();
@@ -269,6 +289,6 @@ mod tests {
     fn the_number_of_missing_agents_is_read_from_the_metrics() {
         let metrics =
             "# TYPE muster_agents_returning gauge\nmuster_agents_returning 12\nmuster_agents{status=\"active\"} 7\n";
-        assert_eq!((returning_agents(metrics), returning_agents("")), (Some(12), None));
+        assert_eq!((metric(metrics, RETURNING), metric("", RETURNING)), (Some(12), None));
     }
 }

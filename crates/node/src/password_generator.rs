@@ -11,7 +11,7 @@ const DIGITS: &[u8] = b"23456789";
 const SYMBOLS: &[u8] = b"-_.";
 
 /// Returns a password of 32 characters with about 180 bits of entropy. It has lower case letters, upper case letters,
-/// digits and symbols, as the API requires (`docs/reference/wazuh-api.md`, section 2.20). It has no characters that look alike.
+/// digits and symbols, as the API requires (`docs/internals/wazuh-api.md`, section 2.20). It has no characters that look alike.
 pub(crate) fn generate() -> Secret {
     let mut random = rand::rng();
     let mut password = Vec::with_capacity(32);

@@ -6,6 +6,7 @@
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))] // runs as root
 
 mod data_dir;
+mod enrollment;
 mod manager_agents;
 mod report;
 mod saved_state;
@@ -20,12 +21,13 @@ use muster_manager::setup::safe_fs;
 use muster_raft::{ClusterId, SavedState};
 
 use crate::certs::Authority;
+use crate::config::Config;
 use crate::config::host_files::AUTHORITY;
-use crate::config::{Config, enrollment_record};
 use crate::failure::{Exit, Failure};
 use crate::manager::safe_input;
 use crate::new_passwords::NewPasswords;
 pub(crate) use data_dir::{require_stopped, set_aside};
+pub(crate) use enrollment::keep_enrollment_closed;
 pub(crate) use report::{Report, todo_text};
 pub(crate) use saved_state::{IdentityArgs, description, read};
 pub(crate) use seed::SeedArgs;
@@ -96,9 +98,9 @@ impl Backup {
     pub(crate) async fn restore(mut self, first: &Config, others: &[PathBuf]) -> Result<Report, Failure> {
         let (directory, seed) = (&first.node.data_dir, self.options.seed.clone());
         others.iter().chain([directory]).try_for_each(|directory| require_stopped(directory))?;
-        self.check_enrollment(first)?;
         let mut report = Report::new(&self, &first.cluster.id, first.manager.is_some());
         let notes = seed.prepare(&mut self.saved, first.manager.as_ref());
+        report.todo.extend(keep_enrollment_closed(&mut self.saved, first));
         // A snapshot from a data directory names no cluster.
         self.saved.cluster.get_or_insert_default();
         let (owner, draft) = (data_dir::owner(directory)?, data_dir::clear_draft(directory)?);
@@ -114,16 +116,6 @@ impl Backup {
         report.has_new_passwords = settled.map_err(|error| Failure::new(Exit::Other, error))??;
         report.agents = self.saved.view.control.agents().len();
         Ok(report)
-    }
-
-    fn check_enrollment(&self, config: &Config) -> Result<(), Failure> {
-        let control = &self.saved.view.control;
-        let would_open = control.enrollment_access().is_some() && enrollment_record::of_backup(control).is_none();
-        if config.enrollment.uses_cluster_password && would_open {
-            let why = "a backup from before version 0.8.0 has no enrollment password: set enrollment.password_file, or enrollment.allow_no_password = true";
-            return Err(Failure::message(Exit::Usage, why));
-        }
-        Ok(())
     }
 }
 

@@ -18,6 +18,7 @@ use muster_control::LogIndex;
 use muster_raft::{ClusterId, Salvaged, SavedState};
 use serde_json::json;
 
+use crate::backup::generated_key;
 use crate::config::Config;
 use crate::failure::{Exit, Failure};
 use crate::restore::{Backup, IdentityArgs, Report, RestoreOptions, description, read};
@@ -47,7 +48,7 @@ pub(crate) enum SnapshotCommand {
     /// Recovers a snapshot from the data directory of a stopped node.
     ///
     /// Use it if there is no quorum for `muster snapshot save`, or if a log entry crashes the nodes. The snapshot is
-    /// encrypted to the node's backup.recipients, like a backup.
+    /// encrypted like a backup: to the node's backup.recipients, or to the key that the node has generated.
     Salvage(SalvageArgs),
 }
 
@@ -170,11 +171,8 @@ fn stream_snapshot(saved: &SavedState, bytes: &[u8], recipients: Option<&Recipie
 
 async fn salvage(args: &SalvageArgs) -> Result<(), Failure> {
     let config = Config::load(&args.config)?;
-    if !args.unencrypted && config.backup.as_ref().is_none_or(|backup| backup.lacks_key) {
-        let why = "a snapshot contains all agent keys: set backup.recipients to encrypt it, or add --unencrypted";
-        return Err(Failure::message(Exit::Usage, why));
-    }
-    let recipients = config.backup.as_ref().filter(|_| !args.unencrypted).and_then(|backup| backup.recipients.as_ref());
+    let recipients = if args.unencrypted { None } else { backup_recipients(&config)? };
+    let recipients = recipients.as_ref();
     let other = |error| Failure::new(Exit::Other, error);
     if streams(&args.file, args.output).map_err(other)? {
         let (saved, mut bytes) = (salvaged_state(&config, args.before).await?, Vec::new());
@@ -185,6 +183,18 @@ async fn salvage(args: &SalvageArgs) -> Result<(), Failure> {
     let saved = salvaged_state(&config, args.before).await?;
     let written = saved.write(&mut file).with_context(|| format!("cannot write {}", args.file.display()));
     written.and_then(|()| describe(&file.keep()?, args.output)).map_err(other)
+}
+
+/// Returns the keys to which a node encrypts its backups, or `None` if the operator has chosen unencrypted backups.
+fn backup_recipients(config: &Config) -> Result<Option<Recipients>, Failure> {
+    let why = "a snapshot contains all agent keys: set backup.recipients to encrypt it, or add --unencrypted";
+    let no_key = || Failure::message(Exit::Usage, why);
+    let backup = config.backup.as_ref().ok_or_else(no_key)?;
+    if !backup.lacks_key && !backup.generates_key {
+        return Ok(backup.recipients.clone());
+    }
+    let key = generated_key::public_key(&config.node.data_dir).map_err(|error| Failure::new(Exit::Other, error))?;
+    Ok(Some(key.ok_or_else(no_key)?.recipients))
 }
 
 /// Reads the state of a stopped node, and reports its failing timers on standard error.

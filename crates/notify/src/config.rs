@@ -72,7 +72,7 @@ pub enum ReceiverAddress {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum WebhookFormat {
-    /// The format of muster: see `docs/operations/notifications.md`.
+    /// The format of muster: see `docs/reference/notifications.md`.
     Json,
     /// Incoming webhooks of Slack. Mattermost and Rocket.Chat accept them too.
     Slack,

@@ -8,8 +8,9 @@
 //! 2. `sender.rs` sends the stored notifications, one task for each receiver, and records in the log what was accepted.
 //!    If the leader lacks a receiver, `cluster_receivers.rs` selects another node for it.
 //! 3. `node_facts.rs` adds facts to the log that only one node knows. This task runs on all nodes.
+//! 4. `quorum_alarm.rs` reports the loss of the quorum, on all nodes and without the log.
 //!
-//! A new leader finds everything in the log and continues: see `docs/operations/notifications.md`.
+//! A new leader finds everything in the log and continues: see `docs/reference/notifications.md`.
 
 mod cluster_receivers;
 mod config;
@@ -17,6 +18,7 @@ mod message;
 mod metrics;
 mod node_facts;
 mod notifier;
+mod quorum_alarm;
 mod receiver;
 mod report;
 mod reporter;

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::config::WebhookFormat;
 
-/// A notification as receivers see it. Serialized, it is the body of a webhook: see `docs/operations/notifications.md`.
+/// A notification as receivers see it. Serialized, it is the body of a webhook: see `docs/reference/notifications.md`.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Message {
     /// Id of the notification. It is the same in each attempt, also after a change of the leader.

@@ -15,10 +15,10 @@ use tokio_util::sync::CancellationToken;
 use crate::config::{NotifyConfig, ReceiverConfig};
 use crate::message::Message;
 use crate::metrics::{Metrics, ProblemCounts};
-use crate::node_facts;
 use crate::receiver::{Receiver, ReceiverError};
 use crate::reporter::Reporter;
 use crate::sender::Sender;
+use crate::{node_facts, quorum_alarm};
 
 /// Time for a receiver to respond when the node stops. If it takes longer, the next leader sends the notification again.
 const STOP_GRACE: Duration = Duration::from_secs(1);
@@ -50,13 +50,20 @@ impl Notifier {
         let (mut tasks, stop) = (JoinSet::new(), CancellationToken::new());
         let config = Arc::new(config);
         tasks.spawn(node_facts::run(replica.clone(), Arc::clone(&config), faults, host, stop.clone()));
-        tasks.spawn(Reporter::new(replica.clone(), config, ProblemCounts::register(registry)).run(stop.clone()));
+        tasks.spawn(
+            Reporter::new(replica.clone(), Arc::clone(&config), ProblemCounts::register(registry)).run(stop.clone()),
+        );
         if receivers.is_empty() {
             return Ok(Self { tasks, stop });
         }
         let metrics = Metrics::register(registry, receivers.iter().map(Receiver::name));
         for receiver in receivers {
             tasks.spawn(Sender::new(replica.clone(), receiver, metrics.clone()).run(stop.clone()));
+        }
+        for receiver in config.receivers.iter().filter(|receiver| quorum_alarm::is_wanted(receiver)) {
+            let (delay, stop) = (config.limits.node_lost_after, stop.clone());
+            let alarm = quorum_alarm::run(replica.clone(), Receiver::new(receiver)?, delay, metrics.clone());
+            tasks.spawn(async move { _ = stop.run_until_cancelled(alarm).await });
         }
         Ok(Self { tasks, stop })
     }

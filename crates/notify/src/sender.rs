@@ -30,7 +30,7 @@ use crate::receiver::{Accepted, Receiver, SendError};
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Delay after a failed attempt.
-const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration::from_secs(600) };
+pub(crate) const BACKOFF: Backoff = Backoff { first: Duration::from_secs(1), max: Duration::from_secs(600) };
 
 /// Task for one receiver.
 pub(crate) struct Sender {

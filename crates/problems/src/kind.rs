@@ -21,6 +21,8 @@ pub struct Kind {
     pub(crate) find: fn(&Facts<'_>) -> Vec<Problem>,
     /// What to do.
     pub advice: Advice,
+    /// Section of the manual that explains more, as a path from the root of the repository.
+    pub manual: &'static str,
     /// Title of a notification: about one object with the name `{}`, and about several with the number `{}`.
     pub titles: [&'static str; 2],
     /// When notifications are sent.

@@ -55,11 +55,7 @@ pub fn kinds() -> impl Iterator<Item = &'static Kind> {
 
 /// Returns the kinds of notifications: one for each kind of problem, and the return of a lost node.
 pub fn notification_kinds() -> impl Iterator<Item = NotificationKind> {
-    // Nobody should rely on a notification that cannot be sent.
-    kinds()
-        .filter(|kind| kind.name != no_quorum::KINDS[0].name)
-        .map(Kind::stored)
-        .chain([NotificationKind::ReturnedNode])
+    kinds().map(Kind::stored).chain([NotificationKind::ReturnedNode])
 }
 
 #[cfg(test)]

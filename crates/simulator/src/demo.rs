@@ -1,4 +1,4 @@
-//! The mixed fleet of `muster dev --agents`: both protocols, several systems and versions, groups, labels and events.
+//! The mixed fleet of `muster dev --agents`: several systems and versions, groups, labels and events.
 
 mod machine;
 
@@ -16,8 +16,7 @@ use crate::config::{AgentConfig, AgentTimings, EventLoad};
 use crate::enroll::Enroller;
 use crate::fleet::Fleet;
 use crate::fleet::spec::loopback_source;
-use crate::https::HttpsNodes;
-use machine::{Machine, PERIOD, WITH_WAZUH_5};
+use machine::{Machine, PERIOD};
 
 /// Number of agents that enroll at the same time.
 const PARALLEL: usize = 64;
@@ -46,8 +45,6 @@ pub struct DemoFleet {
     pub channels: Vec<String>,
     /// Enrollment ports, which need no password.
     pub enrollment: Vec<String>,
-    /// Listeners for agents of version 5.0 or later.
-    pub https: Vec<String>,
 }
 
 impl DemoFleet {
@@ -59,7 +56,7 @@ impl DemoFleet {
     /// # Errors
     /// Fails if the system does not allow it. The error explains how to raise the limit.
     pub fn reserve_files(&self) -> anyhow::Result<()> {
-        allow_agents(self.agents + self.agents.min(WITH_WAZUH_5))
+        allow_agents(self.agents)
     }
 
     /// Returns the identities of all agents, in their order. Agents that `known` lacks enroll. Its keys are names.
@@ -67,7 +64,7 @@ impl DemoFleet {
     /// # Errors
     /// Fails if an agent cannot enroll.
     pub async fn enroll(&self, known: &HashMap<String, ClientKeyLine>) -> anyhow::Result<Vec<ClientKeyLine>> {
-        let enroller = &Enroller::new(self.enrollment.clone()).with_https(HttpsNodes::new(self.https.clone()), None);
+        let enroller = &Enroller::new(self.enrollment.clone());
         let identity = |number: usize| async move {
             let Machine { name, groups, release, .. } = Machine::new(number);
             if let Some(identity) = known.get(&name) {
@@ -82,11 +79,10 @@ impl DemoFleet {
 
     /// Starts the agents with the identities of [`DemoFleet::enroll`].
     pub fn launch(&self, identities: Vec<ClientKeyLine>) -> Fleet {
-        let https = HttpsNodes::new(self.https.clone());
-        let mut configs: HashMap<(usize, bool), Arc<AgentConfig>> = HashMap::new();
+        let mut configs: HashMap<usize, Arc<AgentConfig>> = HashMap::new();
         Fleet::of(identities.into_iter().enumerate().map(|(number, identity)| {
-            let config = configs.entry((number % PERIOD, number < WITH_WAZUH_5));
-            let config = config.or_insert_with(|| Arc::new(self.config(Machine::new(number), &https))).clone();
+            let config = configs.entry(number % PERIOD);
+            let config = config.or_insert_with(|| Arc::new(self.config(Machine::new(number)))).clone();
             Member {
                 from: loopback_source(number),
                 delay: Duration::from_secs(number as u64) / STARTS_PER_SECOND,
@@ -97,12 +93,11 @@ impl DemoFleet {
         }))
     }
 
-    fn config(&self, machine: Machine, https: &HttpsNodes) -> AgentConfig {
+    fn config(&self, machine: Machine) -> AgentConfig {
         let slower = u32::try_from(self.agents.div_ceil(SMALL_FLEET)).unwrap_or(u32::MAX).max(1);
         let tuned = AgentTimings::tuned();
         let notify = (tuned.notify * slower).min(AgentTimings::real().notify);
         AgentConfig {
-            https: Some(https.clone()),
             timings: AgentTimings {
                 notify,
                 gap: RESTART_TIME,

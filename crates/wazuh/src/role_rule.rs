@@ -1,4 +1,4 @@
-//! Syntax and evaluation of the rules that give roles to `run_as` logins (`docs/reference/wazuh-api.md`, section 1.14).
+//! Syntax and evaluation of the rules that give roles to `run_as` logins (`docs/internals/wazuh-api.md`, section 1.14).
 //!
 //! A rule is a JSON object that is compared with the authorization context of the login. If it has several keys, all
 //! conditions must hold:

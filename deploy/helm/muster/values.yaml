@@ -30,7 +30,9 @@ certificates:
   secret: muster-certificates
   # Further files of this Secret that every node gets.
   files: []
-  # Secret with tls.crt, tls.key and optionally ca.crt, as cert-manager writes it. It replaces server.pem and server.key.
+  # Secret with tls.crt, tls.key and optionally ca.crt, as cert-manager writes it. It replaces server.pem and server.key. New
+  # agents verify the node with ca.crt. Commands in a pod need that root too, and the names localhost and RELEASE-api. To give only
+  # one port another certificate, use `extraSecrets`, and set `certificate` and `key` in config.api or config.enrollment.
   serverSecret: ""
 
 # Names of further Secrets, with files that `config` names, such as the client secret for single sign-on. Every node has all of their
@@ -58,7 +60,7 @@ enrollment:
 #     agents: |
 #       disconnection_time = "10m"
 #     events: |
-#       backlog = "128MiB"
+#       allow_no_receiver = true  # without managers, drops events instead of spooling them
 #     https_agents: |
 #       listen = "0.0.0.0:1517"
 # The last one also opens port 1517 for agents of Wazuh 5.x. This support is experimental: see docs/guide/agents-5.md.
@@ -66,7 +68,8 @@ config: {}
 
 storage:
   # Size of the volume of each node. Use local or fast block storage that honours sync requests. A node that forwards
-  # events spools them in up to half of its free space. To change it later, see README.md.
+  # events spools them in up to half of its free space. To enlarge it later, see README.md. A smaller size or another class applies
+  # only to new volumes, so replace one volume after the other.
   size: 10Gi
   # Default: the default storage class of the Kubernetes cluster.
   className: ""
@@ -74,8 +77,10 @@ storage:
 # A Wazuh manager with each node: see managers.md. The names of Secrets are those of wazuh-kubernetes.
 manager:
   # Official image of Wazuh 4.14, such as wazuh/wazuh-manager:4.14.7. Without it, the pods have no manager, and only spool events.
+  # Managers cannot be removed again. A cluster that already has agents imports nothing from them.
   image: ""
   # ConfigMap with the ossec.conf of the first pod as master.conf, and that of the others as worker.conf. Required with `image`.
+  # Modules that must run only once belong in master.conf.
   configMap: ""
   # Secret with the username and password with which the dashboard logs in.
   apiSecret: wazuh-api-cred
@@ -112,7 +117,7 @@ backup:
   interval: 6h
   # Number of backups that each node retains.
   keep: 28
-  # Public keys, such as the one in backup.pub. A new release needs one, because backups contain all agent keys.
+  # Public keys, such as the one in backup.pub. A new release or a new volume needs one, because backups contain all agent keys.
   recipients: []
   # Whether backups may be written without recipients.
   unencrypted: false

@@ -1,4 +1,4 @@
-//! Rules that give roles to `run_as` logins and to single sign-on (`docs/reference/wazuh-api.md`, section 1.14).
+//! Rules that give roles to `run_as` logins and to single sign-on (`docs/internals/wazuh-api.md`, section 1.14).
 //!
 //! [`muster_wazuh::role_rule`] defines the syntax.
 

@@ -1,4 +1,4 @@
-//! Bearer tokens (`docs/reference/wazuh-api.md`, section 1.2). They are JWTs that the key of the cluster signs, so every node
+//! Bearer tokens (`docs/internals/wazuh-api.md`, section 1.2). They are JWTs that the key of the cluster signs, so every node
 //! accepts the tokens of all others.
 
 mod claims;

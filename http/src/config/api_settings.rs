@@ -63,7 +63,7 @@ section! {
         /// Addresses at which browsers reach the nodes. If a node fails, its web console continues with another one.
         /// Default: the addresses that the nodes have registered, with the port of this node.
         console_nodes: Vec<NodeOrigin> as Texts = Vec::new();
-        /// Addresses that new agents get as their servers. Default: the addresses and ports of the nodes.
+        /// Addresses that new agents get as their servers. Default: the floating addresses, or else those of the nodes.
         agent_addresses: Vec<AgentAddress> as Texts = Vec::new();
         /// Single sign-on.
         oidc: Option<OidcSettings> = None;

@@ -1,6 +1,6 @@
 //! Settings of a node that clients read in the format of a Wazuh manager. The API itself does not use them.
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
 use muster_control::{AgentListener, Control, Force, ShortText, Timestamp};
@@ -15,6 +15,8 @@ use crate::process_log::LogLevel;
 pub struct ManagerSettings {
     /// Address for agents.
     pub channel: SocketAddr,
+    /// Floating addresses of the cluster.
+    pub floating_addresses: Vec<IpAddr>,
     /// Whether agents can use TCP.
     pub tcp: bool,
     /// Whether agents can use UDP.
@@ -73,6 +75,7 @@ impl Default for ManagerSettings {
         let everywhere = |port| (Ipv4Addr::UNSPECIFIED, port).into();
         Self {
             channel: everywhere(1514),
+            floating_addresses: Vec::new(),
             tcp: true,
             udp: true,
             allow_higher_versions: false,

@@ -153,11 +153,11 @@ impl DescribeOperation for Xml {
 
 impl DescribeOperation for Raw {
     fn document(operation: &mut Operation) {
-        operation.takes_body("application/octet-stream", serde_json::json!({}));
+        operation.takes_body("application/octet-stream", schema::bytes());
     }
 }
 
-/// Checks the media type. A body without `Content-Type` is accepted (`docs/reference/wazuh-api.md`, section 1.12).
+/// Checks the media type. A body without `Content-Type` is accepted (`docs/internals/wazuh-api.md`, section 1.12).
 fn check_type(headers: &HeaderMap, expected: &str) -> Result<(), Problem> {
     let Some(value) = headers.get(header::CONTENT_TYPE) else { return Ok(()) };
     let value = value.to_str().unwrap_or_default();

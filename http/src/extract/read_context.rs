@@ -16,6 +16,7 @@ use crate::auth::header::bearer;
 use crate::auth::token::{Claims, may_have_later_key};
 use crate::extract::audit;
 use crate::openapi::{AuthRequirement, DescribeOperation, Operation};
+use crate::request::agent_argument::AgentArgument;
 use crate::request::consistency;
 use crate::request::consistency::{Consistency, consistency};
 use crate::request::params::{AgentList, AgentRef};
@@ -95,6 +96,39 @@ impl ReadContext {
         let listed = AgentList::new([agent.clone()]);
         let allowed = listed.permitted(&self.view.control, &scope, &mut FailedItems::default());
         allowed.map(|_| ()).map_err(|problem| problem.at(self.view.index))
+    }
+
+    /// Looks up the names among the arguments. An agent that the caller may not read counts as unknown, so that a name
+    /// reveals nothing about it.
+    ///
+    /// # Errors
+    /// If there is a name, and the caller may read no agent.
+    pub(crate) fn resolve_all(&self, arguments: Vec<AgentArgument>) -> Result<AgentList, Problem> {
+        let readable = self.scope(Action::AgentRead);
+        let agents = arguments.into_iter().map(|argument| self.resolve_in(&readable, argument));
+        agents.collect::<Result<Vec<_>, _>>().map(AgentList::new)
+    }
+
+    /// Like [`ReadContext::resolve_all`], for one agent.
+    ///
+    /// # Errors
+    /// If it is a name, and the caller may read no agent.
+    pub(crate) fn resolve(&self, argument: AgentArgument) -> Result<AgentRef, Problem> {
+        self.resolve_in(&self.scope(Action::AgentRead), argument)
+    }
+
+    fn resolve_in(&self, readable: &Scope, argument: AgentArgument) -> Result<AgentRef, Problem> {
+        match argument {
+            AgentArgument::Id(id) => Ok(id),
+            AgentArgument::Name(_) if readable.has_no_agent() => {
+                Err(Problem::denied(Action::AgentRead).at(self.view.index))
+            }
+            AgentArgument::Name(name) => {
+                let agent =
+                    self.view.control.agents().named(&name).filter(|agent| readable.allows(agent.as_resource()));
+                Ok(agent.map_or_else(|| AgentRef::Beyond(name.to_string()), |agent| AgentRef::Id(agent.id)))
+            }
+        }
     }
 
     /// Checks that a group exists. Call [`ReadContext::authorize`] first, because the result reveals whether the group

@@ -18,7 +18,9 @@ use crate::extract::audit;
 use crate::extract::read_context::ReadContext;
 use crate::extract::submission::Submission;
 use crate::openapi::{AuthRequirement, DescribeOperation, Operation, schema};
+use crate::request::agent_argument::AgentArgument;
 use crate::request::consistency::{Consistency, consistency};
+use crate::request::params::AgentList;
 use crate::response::problem::{Problem, ProblemKind};
 use crate::server::open_request::OpenRequest;
 
@@ -132,6 +134,31 @@ impl WriteContext {
     pub(crate) async fn read(&self, app: &App) -> Result<ReadContext, Problem> {
         let view = newest_view(app).await?;
         ReadContext::new(app, &self.claims, view, Consistency::Linearizable)
+    }
+
+    /// Like [`ReadContext::resolve_all`]. It reads the state only if there is a name. Names can change, so the ids must
+    /// not be part of what identifies such a request.
+    ///
+    /// An unknown name fails the whole request: as a failed item, it would not be in the outcome that a repeated request
+    /// gets. A repeated request never fails for its names, because the log returns that outcome. It still needs the
+    /// agents that exist, because the outcome lacks those that the checks before an upgrade have left out.
+    ///
+    /// # Errors
+    /// If a name is unknown, if the caller may read no agent, or if the state cannot be read.
+    pub(crate) async fn resolve_all(&self, app: &App, arguments: Vec<AgentArgument>) -> Result<AgentList, Problem> {
+        if let Some(ids) = arguments.iter().map(AgentArgument::id).collect::<Option<Vec<_>>>() {
+            return Ok(AgentList::new(ids));
+        }
+        let caller = self.read(app).await?;
+        let is_known = |key| caller.view.control.knows_key(key, caller.permissions(), self.author.run_as.as_deref());
+        if self.key.is_some_and(is_known) {
+            return Ok(AgentList { beyond: Vec::new(), ..caller.resolve_all(arguments).unwrap_or_default() });
+        }
+        let list = caller.resolve_all(arguments)?;
+        match list.beyond.first() {
+            Some(unknown) => Err(Problem::unknown_agent(unknown).at(caller.view.index)),
+            None => Ok(list),
+        }
     }
 
     /// Returns `problem`, or a permission error if the caller may not perform the action at all. Use it for errors that

@@ -1,4 +1,4 @@
-//! Limits for failed logins (`docs/reference/wazuh-api.md`, section 1.1).
+//! Limits for failed logins (`docs/internals/wazuh-api.md`, section 1.1).
 
 use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard};

@@ -1,4 +1,4 @@
-//! Limits the requests per minute of each client (`docs/reference/wazuh-api.md`, section 1.1).
+//! Limits the requests per minute of each client (`docs/internals/wazuh-api.md`, section 1.1).
 
 use std::net::IpAddr;
 use std::sync::Mutex;

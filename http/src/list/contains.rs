@@ -1,4 +1,4 @@
-//! The parameter `contains`: a search without wildcards and without negation (`docs/reference/wazuh-api.md`, section 1.7).
+//! The parameter `contains`: a search without wildcards and without negation (`docs/internals/wazuh-api.md`, section 1.7).
 
 use crate::request::format;
 use crate::request::query::Query;

@@ -1,4 +1,4 @@
-//! Pages of lists (`docs/reference/wazuh-api.md`, section 1.5).
+//! Pages of lists (`docs/internals/wazuh-api.md`, section 1.5).
 
 use muster_api::query::PageQuery;
 

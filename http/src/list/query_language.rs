@@ -1,4 +1,4 @@
-//! The query language of the parameter `q` (`docs/reference/wazuh-api.md`, section 1.9).
+//! The query language of the parameter `q` (`docs/internals/wazuh-api.md`, section 1.9).
 //!
 //! `parser.rs` converts a query to a tree of clauses. [`Database`] and [`Memory`] are the two dialects: they convert
 //! the clauses to conditions on the fields of a list. The conditions read the fields of an object through
@@ -9,11 +9,13 @@ mod group_rule;
 mod memory_dialect;
 mod parser;
 mod rule_value;
+mod strict;
 mod time;
 
 pub(crate) use database_dialect::{Database, FieldType};
 pub(crate) use group_rule::compile_rule;
 pub(crate) use memory_dialect::Memory;
+pub(crate) use strict::check_strictly;
 
 use muster_control::Timestamp;
 use muster_control::comparison::Operator;

@@ -1,4 +1,4 @@
-//! Search in lists (`docs/reference/wazuh-api.md`, section 1.7).
+//! Search in lists (`docs/internals/wazuh-api.md`, section 1.7).
 
 use muster_control::comparison::Pattern;
 

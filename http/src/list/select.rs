@@ -1,4 +1,4 @@
-//! Selected fields of list items (`docs/reference/wazuh-api.md`, section 1.8).
+//! Selected fields of list items (`docs/internals/wazuh-api.md`, section 1.8).
 
 use crate::request::format;
 use crate::request::query::Query;

@@ -1,4 +1,4 @@
-//! Order of lists (`docs/reference/wazuh-api.md`, section 1.6).
+//! Order of lists (`docs/internals/wazuh-api.md`, section 1.6).
 
 use std::cmp::Ordering;
 

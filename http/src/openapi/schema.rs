@@ -12,6 +12,11 @@ pub(crate) fn text() -> Value {
     json!({"type": "string", "minLength": 1})
 }
 
+/// Bytes. Without the format, generated clients cannot upload a file.
+pub(crate) fn bytes() -> Value {
+    json!({"type": "string", "format": "binary"})
+}
+
 /// Text that matches a regular expression, with an example.
 pub(crate) fn like(pattern: &str, example: &str) -> Value {
     json!({"type": "string", "pattern": pattern, "examples": [example]})
@@ -80,6 +85,10 @@ fn describe_exactly(schema: &mut Schema) {
     let Some(schema) = schema.as_object_mut() else { return };
     schema.remove("default");
     schema.remove("nullable"); // the enclosing object has used it
+    // Both forms allow any item, but generators of clients know only the empty object.
+    if let Some(items @ Value::Bool(true)) = schema.get_mut("items") {
+        *items = json!({});
+    }
     if schema.get("format").is_some_and(|format| format != "date-time") {
         schema.remove("format");
         schema.remove("maximum");

@@ -1,4 +1,4 @@
-//! Formats of parameter values (`docs/reference/wazuh-api.md`, section 1.4). A format applies to the whole value.
+//! Formats of parameter values (`docs/internals/wazuh-api.md`, section 1.4). A format applies to the whole value.
 
 use muster_api::query;
 pub(crate) use muster_api::{timeframe, timeframe_with_unit};

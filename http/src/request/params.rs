@@ -27,7 +27,7 @@ pub(crate) trait FromQuery: Sized {
     fn take(query: &mut Query) -> Result<Self, Problem>;
 }
 
-/// Parameters that almost all operations accept (`docs/reference/wazuh-api.md`, section 1.3).
+/// Parameters that almost all operations accept (`docs/internals/wazuh-api.md`, section 1.3).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Common {
     /// `pretty` and `wait_for_complete`. In Wazuh, `wait_for_complete` disables a timeout. In muster it only extends
@@ -190,12 +190,13 @@ impl<T: Segments> DescribeOperation for PathParams<T> {
 pub(crate) enum AgentRef {
     /// Id that an agent can have.
     Id(AgentId),
-    /// An id that no agent can have.
+    /// An id that no agent can have, or a name that was not found.
     Beyond(String),
 }
 
 impl AgentRef {
-    fn new(text: &str) -> Self {
+    /// Reads digits.
+    pub(super) fn new(text: &str) -> Self {
         text.parse().map_or_else(|_| Self::Beyond(text.to_owned()), Self::Id)
     }
 
@@ -346,7 +347,7 @@ pub(crate) fn group_name(text: &str) -> Result<GroupName, Problem> {
 pub(crate) struct AgentList {
     /// Ids that an agent can have.
     pub(crate) ids: Vec<AgentId>,
-    /// Ids of more than 32 bits.
+    /// Ids of more than 32 bits, and names that were not found.
     pub(crate) beyond: Vec<String>,
 }
 

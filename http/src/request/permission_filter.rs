@@ -1,4 +1,4 @@
-//! Selects the requested items that the caller may read (`docs/reference/wazuh-api.md`, section 1.11).
+//! Selects the requested items that the caller may read (`docs/internals/wazuh-api.md`, section 1.11).
 //!
 //! For changes, the state machine does this when it applies them.
 

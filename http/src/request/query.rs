@@ -213,6 +213,11 @@ impl Query {
     pub(crate) fn take(&mut self, name: &str) -> Vec<String> {
         self.pairs.extract_if(.., |(other, _)| other == name).map(|(_, value)| value).collect()
     }
+
+    /// Returns the values of a parameter, which stays unread.
+    pub(crate) fn peek(&self, name: &str) -> impl Iterator<Item = &str> {
+        self.pairs.iter().filter(move |(other, _)| other == name).map(|(_, value)| value.as_str())
+    }
 }
 
 /// Returns the value of a required parameter.

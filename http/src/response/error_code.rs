@@ -1,4 +1,4 @@
-//! Error codes that clients evaluate (`docs/reference/wazuh-api.md`, section 4), with their messages.
+//! Error codes that clients evaluate (`docs/internals/wazuh-api.md`, section 4), with their messages.
 
 use muster_control::{GroupRuleRefusal, QuotaRefusal, Refusal, RulesetRefusal, SecurityRefusal, WindowRefusal};
 
@@ -270,11 +270,13 @@ codes! {
     /// Default users cannot be removed.
     ReservedUser = 5004, "The first users of a cluster are not removed", "Choose one with an id of at least 100";
     /// The password is too simple.
-    PasswordTooSimple = 5007, "The password is too simple", "Use lower-case and upper-case letters, digits and symbols";
+    PasswordTooSimple = 5007, "The password is too simple",
+        "Use 8 to 64 characters, with a lower-case letter, an upper-case letter, a digit and a symbol";
     /// A user cannot remove its own account.
     OwnAccount = 5008, "Nobody removes its own account", "Ask another administrator";
     /// The password is too short or too long.
-    PasswordLength = 5009, "The password has the wrong length", "Use 8 to 64 characters";
+    PasswordLength = 5009, "The password has the wrong length",
+        "Use 8 to 64 characters, with a lower-case letter, an upper-case letter, a digit and a symbol";
     /// Only default users can change the passwords of default users.
     ReservedPassword = 5011, "The passwords of the first users are changed by one of them only", "Log in as one of them";
     /// The address of the client is blocked.

@@ -153,6 +153,12 @@ impl Problem {
         Self::new(ProblemKind::NotFound, Some(code), code.message())
     }
 
+    /// Like [`Problem::not_found`], for one of several agents of a request.
+    pub(crate) fn unknown_agent(agent: &str) -> Self {
+        let code = ErrorCode::UnknownAgent;
+        Self::new(ProblemKind::NotFound, Some(code), format!("{}: {agent}", code.message()))
+    }
+
     /// Like [`Problem::not_found`], for items that Wazuh does not have, so there is no error code.
     pub(crate) fn not_found_without_code(detail: &'static str) -> Self {
         Self::new(ProblemKind::NotFound, None, detail)
@@ -385,7 +391,7 @@ impl IntoResponse for Problem {
     }
 }
 
-/// Returns whether the response names the node. Errors before a node processes the request do not (`docs/reference/wazuh-api.md`,
+/// Returns whether the response names the node. Errors before a node processes the request do not (`docs/internals/wazuh-api.md`,
 /// section 1.12).
 const fn names_the_node(code: ErrorCode) -> bool {
     !matches!(code, ErrorCode::Blocked | ErrorCode::RateLimit | ErrorCode::ContextTooLarge)

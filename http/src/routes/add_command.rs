@@ -79,7 +79,11 @@ pub(super) async fn add_command(
             (Password::Included(password), PasswordSource::Included)
         }
     };
-    let addresses = if addresses.is_empty() { &config.settings.agent_addresses } else { &addresses };
+    // An agent that uses a host's own address needs minutes to notice the loss of that host.
+    let floating = config.manager.floating_addresses.iter();
+    let floating: Vec<_> = floating.map(|ip| AgentAddress { host: ip.to_string(), ports: None }).collect();
+    let choices = [&addresses, &config.settings.agent_addresses];
+    let addresses = choices.into_iter().find(|list| !list.is_empty()).unwrap_or(&floating);
     let (servers, mut warnings) = servers::find(&app, &caller.view.control, addresses).await;
     if servers.is_empty() {
         return Err(Problem::unavailable("no node has reported its address yet"));

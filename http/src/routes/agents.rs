@@ -209,6 +209,6 @@ pub(super) async fn is_sync(
 /// Checks whether the caller may uninstall agents. An agent sends this request before it is uninstalled from its host.
 pub(super) async fn uninstall(caller: ReadContext, _: Params<NoParams>) -> Result<ApiResponse<Confirmation>, Problem> {
     caller.authorize(Action::AgentUninstall, Resource::Nothing)?;
-    // Clients compare this text (`docs/reference/wazuh-api.md`, section 1.13).
+    // Clients compare this text (`docs/internals/wazuh-api.md`, section 1.13).
     ApiResponse::new(caller.view.index, &Confirmation::new("User has permission to uninstall agents"))
 }

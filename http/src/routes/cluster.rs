@@ -163,7 +163,17 @@ pub(super) async fn status(
 ) -> Result<ApiResponse<Object<ClusterStatus>>, Problem> {
     caller.authorize(Action::ClusterStatus, Resource::Nothing)?;
     let running = if app.replica().status().leader.is_some() { YesNo::Yes } else { YesNo::No };
-    ApiResponse::new(caller.view.index, &Object::new(ClusterStatus { enabled: YesNo::Yes, running }))
+    let enabled = if is_standalone(&caller.view.control, &app.config().cluster_name) { YesNo::No } else { YesNo::Yes };
+    ApiResponse::new(caller.view.index, &Object::new(ClusterStatus { enabled, running }))
+}
+
+/// Returns whether the cluster continues a manager without a cluster: it has never had a second node, and the setup has named
+/// it after the host.
+///
+/// That manager's alerts have no `cluster.name`. Only if the cluster is disabled, the dashboard filters on `manager.name`,
+/// which the earlier and the new alerts have.
+fn is_standalone(control: &muster_control::Control, cluster_name: &str) -> bool {
+    control.nodes().map(super::agents::row::host_name).eq([cluster_name]) && control.removed_nodes().next().is_none()
 }
 
 pub(super) struct NodesParams {

@@ -211,3 +211,24 @@ fn respond(
     failures.add_agents(&issued.refused);
     Ok(ApiResponse::agents(index, &issued.targets, &failures, messages)?.with_command(issued.command))
 }
+
+/// Notes how many agents the user has `requested`, if the checks of an upgrade have narrowed the selector since. The agents
+/// that are left out then count as skipped.
+async fn count_selected(
+    app: &App,
+    writer: &WriteContext,
+    issue: &mut IssueCommand,
+    requested: Selector,
+    plan: Option<muster_control::RolloutPlan>,
+) -> Result<(), Problem> {
+    if issue.selector != requested {
+        let caller = writer.read(app).await?;
+        let (whole, permissions) =
+            (IssueCommand { selector: requested, ..issue.clone() }, caller.permissions().clone());
+        let agents = caller.view.control.agents().len();
+        let count =
+            move |view: &muster_raft::View| Ok(view.control.count_selected(&whole, plan.as_ref(), &permissions));
+        issue.selected = app.scan(caller.view, agents, count).await.map_err(Problem::before_change)?;
+    }
+    Ok(())
+}

@@ -69,6 +69,20 @@ pub(super) async fn export(
     Ok(ApiResponse::files(index, "application/x-tar", pieces).described_as())
 }
 
+/// Returns the files of the groups as a tar archive. Unlike [`export()`], it has the current files during a staged change,
+/// and leaves none out, so a manager can continue with them.
+pub(super) async fn group_files(
+    caller: ReadContext,
+    State(app): State<Arc<App>>,
+    _: Params<NoParams>,
+) -> Result<ApiResponse<Raw>, Problem> {
+    caller.require_linearizable()?;
+    let (readable, access, index) = (caller.scope(Action::GroupRead), SecretAccess::of(&caller), caller.view.index);
+    let pieces =
+        app.scan(caller.view, COST, move |view| export::group_files(&view.control, &readable, &access)).await?;
+    Ok(ApiResponse::files(index, "application/x-tar", pieces).described_as())
+}
+
 /// Compares files with the cluster.
 pub(super) async fn plan(
     caller: ReadContext,

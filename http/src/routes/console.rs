@@ -1,10 +1,11 @@
-//! The web console, and access to the API for the console that another node served.
+//! The web console, the manual, and access to the API for the console that another node served.
 //!
 //! The sources are in `console/`. The console is an ordinary client of the API: it has no cookies, and its token is in the
 //! `Authorization` header. Therefore a page of another site cannot use the login of a user.
 
 mod bundle;
 mod cross_origin;
+mod manual;
 
 use std::sync::Arc;
 
@@ -19,8 +20,8 @@ use crate::node_origin::NodeOrigin;
 use crate::server::middleware::{self, COMMON_HEADERS};
 use bundle::BundleFile;
 
-/// Serves the console, and passes all other requests to [`middleware::handle`]. A console that another node served may
-/// read the responses.
+/// Serves the console and the manual, and passes all other requests to [`middleware::handle`]. A console that another
+/// node served may read the responses.
 pub(crate) async fn handle(State(app): State<Arc<App>>, request: Request, next: Next) -> Response {
     if matches!(*request.method(), Method::GET | Method::HEAD) {
         if request.uri().path() == "/" && wants_page(request.headers()) {
@@ -29,6 +30,10 @@ pub(crate) async fn handle(State(app): State<Arc<App>>, request: Request, next: 
         }
         if let Some(file) = request.uri().path().strip_prefix("/console/").and_then(BundleFile::find) {
             return served(file, request.headers(), "public, max-age=31536000, immutable");
+        }
+        if manual::contains(request.uri().path()) {
+            let uri = request.uri().clone();
+            return manual::serve(uri).await;
         }
     }
     let origin = match cross_origin::origin(request.headers(), || app.console_origins()) {

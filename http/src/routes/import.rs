@@ -133,6 +133,9 @@ fn key_file(control: &Control) -> String {
     for agent in control.agents().iter() {
         let name = control.agents().name_in_key_file(agent);
         let _ = writeln!(text, "{} {name} {} {}", agent.id, agent.address, agent.key); // cannot fail
+        if control.group_rules().withholds_default(agent) {
+            let _ = writeln!(text, "{}{}", api::WAITING_COMMENT, agent.id);
+        }
     }
     let last = control.last_agent();
     if last != AgentId::MANAGER && control.agents().get(last).is_none() {

@@ -126,6 +126,10 @@ fn to_api(
         text: step.text.to_owned(),
         command: installation.fill(&problem.fill(step.command), peer_address),
     };
+    let mut steps: Vec<AdviceStep> = advice.steps_for(installation).map(step).collect();
+    if let Some(last) = steps.last_mut() {
+        last.text = format!("{} See {} for details.", last.text, kind.manual);
+    }
     ClusterProblem {
         kind: kind.name.to_owned(),
         severity: problem.severity.as_str().into(),
@@ -139,7 +143,7 @@ fn to_api(
         detail: problem.detail.clone(),
         advice: ProblemAdvice {
             action: advice.action.to_owned(),
-            steps: advice.steps_for(installation).map(step).collect(),
+            steps,
             page: advice.page.map(|page| problem.fill(page)),
         },
     }

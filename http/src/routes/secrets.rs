@@ -3,8 +3,8 @@
 //! Such a file must never come back: it would replace the credentials on all agents. So every upload is checked.
 //! [`muster_control::secrets`] defines what a secret is.
 
-use muster_control::secrets::{MASK, holds_secret, is_secret_name, is_value, masked, masked_line};
-use muster_control::{Action, FileContent, FileKind, GroupName, Resource, Scope};
+use muster_control::secrets::{MASK, holds_secret, is_secret_name, is_value, masked, masked_for_reader, masked_line};
+use muster_control::{Action, FileContent, FileKind, FilePath, GroupName, Resource, Scope};
 use serde_json::Value;
 
 use crate::extract::read_context::ReadContext;
@@ -28,8 +28,9 @@ impl SecretAccess {
     }
 
     /// Returns a file of a group as the caller may see it. The cost is linear in its size.
-    pub(super) fn show(&self, group: &GroupName, content: &FileContent) -> FileContent {
-        if self.includes(group) { content.clone() } else { without_secrets(content) }
+    pub(super) fn show(&self, group: &GroupName, path: &FilePath, content: &FileContent) -> FileContent {
+        let masked = if self.includes(group) { None } else { masked_for_reader(path, content) };
+        masked.map_or_else(|| content.clone(), FileContent::new)
     }
 
     pub(super) fn includes_ruleset(&self, kind: FileKind) -> bool {
@@ -76,12 +77,17 @@ pub(super) fn check_keeps_secrets(stored: &[u8], content: &[u8]) -> Result<(), M
     }
 }
 
-/// Masks the credentials in the configuration that an agent reports, or in the rules that a manager lists.
+/// Masks the credentials and commands in the configuration that an agent reports. The default alias of a command is its line.
 pub(super) fn mask_configuration(value: &mut Value) {
+    mask_json(value, |name, _| is_secret_name(name) || ["alias", "command"].contains(&name), "");
+}
+
+/// Masks the credentials in the rules that a manager lists.
+pub(super) fn mask_rules(value: &mut Value) {
     mask_json(value, has_secret_name, "");
 }
 
-/// Selects the secrets of agents and of the ruleset for [`mask_json`].
+/// Selects the secrets of the ruleset for [`mask_json`].
 pub(super) fn has_secret_name(name: &str, _text: &str) -> bool {
     is_secret_name(name)
 }

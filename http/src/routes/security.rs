@@ -58,7 +58,7 @@ struct Done {
 }
 
 /// Proposes a change of objects. If the whole change is refused because of the named object, the refusal becomes a
-/// failure of this object, as in `docs/reference/wazuh-api.md`, section 2.20.
+/// failure of this object, as in `docs/internals/wazuh-api.md`, section 2.20.
 ///
 /// # Errors
 /// The errors of [`App::propose`]. Also refusals that do not concern an object, and those for which `is_whole` returns
@@ -87,7 +87,7 @@ async fn propose(
 }
 
 /// Checks whether the refusal concerns an object. The request then succeeds, and the refusal is listed as a failure
-/// (`docs/reference/wazuh-api.md`, section 2.20).
+/// (`docs/internals/wazuh-api.md`, section 2.20).
 fn is_of_object(refusal: Refusal) -> bool {
     match refusal {
         Refusal::UserExists | Refusal::UnknownUser => true,

@@ -32,7 +32,7 @@ pub(crate) const PROBES: [&str; 4] = ["/healthz", "/readyz", "/readyz/agents", "
 /// Prefix of the login paths.
 const LOGIN: &str = "/security/user/authenticate";
 
-/// Headers of every response (`docs/reference/wazuh-api.md`, section 1.1).
+/// Headers of every response (`docs/internals/wazuh-api.md`, section 1.1).
 pub(crate) const COMMON_HEADERS: [(HeaderName, HeaderValue); 8] = [
     (header::SERVER, HeaderValue::from_static("Wazuh")),
     (header::CONTENT_SECURITY_POLICY, HeaderValue::from_static("none")),
@@ -111,7 +111,7 @@ pub(crate) async fn handle(app: &App, request: Request, next: Next) -> Response 
 }
 
 /// Returns the node name for an error response. Callers without `cluster:read` on this node do not see it
-/// (`docs/reference/wazuh-api.md`, section 1.12).
+/// (`docs/internals/wazuh-api.md`, section 1.12).
 fn node_name<'a>(app: &'a App, request: Option<&OpenRequest>) -> &'a str {
     let name = &app.config().node_name;
     match request.and_then(OpenRequest::permissions) {

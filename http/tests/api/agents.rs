@@ -6,6 +6,7 @@ mod import;
 mod inventory;
 mod labels;
 mod lifecycle;
+mod names;
 mod queries;
 mod runtime_info;
 mod scans;

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The tests of docs/operations/equal-hosts.md, for tests/hosts/manager-hosts.
+# The tests of docs/operations/configuration-drift.md, for tests/hosts/manager-hosts.
 # shellcheck disable=SC2154
 
 conf=/var/ossec/etc/ossec.conf
@@ -98,7 +98,7 @@ expect_same_detection() {
     say "all hosts raised the same alert, responses and integration call"
 }
 
-# Follows "Replace a node" in docs/operations/nodes.md.
+# Follows "Replace a node" in docs/operations/lost-node.md.
 replace_host() { # number, number of the host that has or gets the key of the authority
     say "replacement of host $1"
     : >"$(files_of 4)/var/log/mail"
@@ -113,7 +113,7 @@ systemctl restart muster
 HOST
         until_true "node $2 ready" on "$2" muster health
     fi
-    run "$2" muster cluster remove --yes --node "node-$1"
+    run "$2" muster cluster remove --yes --discard-events --node "node-$1"
     with_network start_machine "$1" "$base"
     install_manager "$1"
     run "$1" apt-get install -q -y /packages/muster-older.deb

@@ -161,7 +161,7 @@ table ip agents {
 RULES
 }
 
-# Follows "Reuse the master's address".
+# Follows docs/operations/manager-host.md.
 take_over_address() {
     local first number before
     for number in 1 2 3; do run "$number" sed -i "s|<protocol>tcp<|<protocol>tcp,udp<|; s|<node>192.0.2.1<|<node>$floating<|" "$conf"; done

@@ -158,7 +158,8 @@ test_interruptions() {
     for round in "${!of_init[@]}"; do
         interrupt 1 "${of_init[round]}" init
         read_tokens
-        read_password
+        # The first `leave` hands a new password to the operator, and each later `init` imports that password.
+        if [ "$round" = 0 ]; then read_password; else admin_password=$(on 1 cat /var/ossec/api/configuration/security/wazuh.password); fi
         log_in 1
         # Only the third host gets a vote.
         [ "$round" != 5 ] || host_command 3 join "${tokens[3]}"

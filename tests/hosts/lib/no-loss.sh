@@ -116,7 +116,7 @@ test_restart() {
     report_losses
 }
 
-# Follows "Upgrade packages" in docs/operations/runbook.md.
+# Follows "Upgrade muster" in docs/operations/upgrade.md.
 test_upgrade() {
     local number
     start_default_agents

@@ -125,7 +125,8 @@ test_growth() {
     update=$(grep '^  curl ' "$work/log") || fail "the plan has no update for the earlier alerts"
     read_password
     log_in 1
-    expect "cluster name" "$first_name" "$(reported_cluster 1)"
+    expect "cluster name of one host" "" "$(reported_cluster 1)"
+    expect_in_dashboard manager.name "$first_name" 1
     expect_in_dashboard cluster.name "$first_name" 0
     nsenter --net="$work/network-1" env no_proxy='*' sh -c "$update" >"$work/log" 2>&1 || fail "the printed update fails"
     grep -q '"updated":1,' "$work/log" || fail "the printed update has not changed the alert"

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The test of "Restore a backup" in docs/operations/runbook.md, for tests/hosts/manager-hosts.
+# The test of "Restore a backup" in docs/operations/backups.md, for tests/hosts/manager-hosts.
 # shellcheck disable=SC2154
 
 has_udp_port() { on "$1" grep -qi ":$(printf %04x 1514) " /proc/net/udp; }

@@ -103,6 +103,12 @@ impl Settings {
         Self { hosts: network.hosts().to_vec(), ..self }
     }
 
+    /// Turns off the backups that nodes write by default, unless the test configures backups.
+    pub(crate) fn without_default_backups(self) -> Self {
+        let is_configured = self.values.iter().any(|(key, _)| key.starts_with("backup."));
+        if is_configured { self } else { self.with("backup.enabled", false) }
+    }
+
     /// Applies the changes to a configuration.
     pub(crate) fn apply(&self, config: &mut Table) {
         for (key, value) in &self.values {

@@ -149,7 +149,7 @@ impl Containers {
         self.image = next;
     }
 
-    /// Recreates the container of a node from the newest image, as in `docs/operations/runbook.md`.
+    /// Recreates the container of a node from the newest image, as in `docs/operations/compose.md`.
     ///
     /// # Panics
     /// If the container uses another image.

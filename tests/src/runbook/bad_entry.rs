@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 
-use super::{DEADLINE, RUNBOOK, blocks, install, on_host, operate, restore_steps};
+use super::{DEADLINE, LOST_NODE, blocks, install, on_host, operate, restore_steps};
 use crate::{Api, Cluster, Settings, enroll, until};
 
 /// Exit code for an internal error.
@@ -60,7 +60,7 @@ impl BadEntry {
         assert_eq!(again, entry, "the same entry stops the nodes at the next start");
 
         let began = Instant::now();
-        let salvage = blocks(RUNBOOK, "### Save the state on a host").remove(0);
+        let salvage = blocks(LOST_NODE, "### Save the state on a host").remove(0);
         let salvage = salvage.replace("snapshot salvage", &format!("snapshot salvage --unencrypted --before {entry}"));
         let restore = restore_steps(node + 1).replace("/var/lib/muster-backups --identity backup.key", "salvaged");
         let commands = on_host(node + 1, &salvage) + &restore;

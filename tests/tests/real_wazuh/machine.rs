@@ -9,8 +9,9 @@ use anyhow::{Context, Result, ensure};
 use muster_tests::Host;
 
 /// The first process. It reaps the daemons, and ends when its input closes. Then Linux kills all processes of the
-/// machine, so none remains even if the test is killed.
-const INIT: &str = r#"echo "$1" > /proc/sys/kernel/hostname && mount --bind "$2" "$3" && echo ready && cat; exit"#;
+/// machine, so none remains even if the test is killed. It reserves the ports of the two APIs, as the manual says.
+const INIT: &str = r#"echo "$1" > /proc/sys/kernel/hostname && echo 55000-55001 > /proc/sys/net/ipv4/ip_local_reserved_ports &&
+    mount --bind "$2" "$3" && echo ready && cat; exit"#;
 
 /// Time limit of one command, in seconds.
 const COMMAND_TIMEOUT: &str = "240";

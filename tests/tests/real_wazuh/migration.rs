@@ -1,4 +1,4 @@
-//! The steps of `docs/operations/manager-host.md` from Wazuh to muster, and those of `docs/operations/migration.md` back.
+//! The steps of `docs/reference/manual-setup.md` from Wazuh to muster, and back.
 
 use std::fs;
 
@@ -60,7 +60,7 @@ pub(crate) fn to_wazuh(managers: &[Manager]) -> Result<()> {
     for (id, manager) in (1..).zip(managers) {
         let (host, node) = (&manager.host, Node(&manager.host));
         if id < managers.len() {
-            node.command(&["cluster", "remove", "--node", &id.to_string()])?;
+            remove(node, id)?;
         }
         node.end("TERM")?;
         host.control("stop")?;
@@ -73,6 +73,17 @@ pub(crate) fn to_wazuh(managers: &[Manager]) -> Result<()> {
         manager.control("start")?;
     }
     until_workers_have_joined(managers)
+}
+
+/// Removes a node. The cluster refuses this until the node's spool has been empty for some seconds, also after a restart.
+fn remove(node: Node<'_>, id: usize) -> Result<()> {
+    let result = until(&format!("an empty spool on {}", node.0.name), || {
+        match node.command(&["cluster", "remove", "--node", &id.to_string()]) {
+            Err(error) if error.to_string().contains("no manager has received yet") => Err(error),
+            result => Ok(result),
+        }
+    })?;
+    result.map(drop)
 }
 
 /// Waits until the master of a Wazuh cluster lists all hosts.

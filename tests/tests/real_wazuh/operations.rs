@@ -23,7 +23,7 @@ const CHANGES: &str = include_str!("files/changes.tsv");
 const UNUSUAL_BODIES: &str = include_str!("files/bodies.tsv");
 
 /// The page that has to list each operation whose response differs.
-const DOCUMENTED: &str = include_str!("../../../docs/reference/wazuh-api-comparison.md");
+const DOCUMENTED: &str = include_str!("../../../docs/internals/wazuh-api-comparison.md");
 
 /// Heading of the part of that page with the operations whose layout is not compared.
 const WITHOUT_LAYOUT: &str = "## Order of keys and form of numbers";

@@ -113,11 +113,14 @@ fn pages_that_any_file_names_exist() {
 #[test]
 fn index_lists_every_page_of_the_manual() {
     let docs = root().join("docs");
-    let index = docs.join("README.md");
-    let listed: Vec<_> = links(&fs::read_to_string(&index).unwrap()).iter().map(|link| docs.join(link)).collect();
+    let listed_in = |folder: &Path| {
+        let index = fs::read_to_string(folder.join("README.md")).unwrap();
+        links(&index).iter().map(|link| folder.join(link)).collect::<Vec<_>>()
+    };
+    let listed = [listed_in(&docs), listed_in(&docs.join("internals")), vec![docs.join("README.md")]].concat();
     let pages = text_files().into_iter().map(|(path, _)| path).filter(|path| is_page(path) && path.starts_with(&docs));
-    let missing: Vec<_> = pages.filter(|page| *page != index && !listed.contains(page)).collect();
-    assert!(missing.is_empty(), "add these pages to docs/README.md: {missing:#?}");
+    let missing: Vec<_> = pages.filter(|page| !listed.contains(page)).collect();
+    assert!(missing.is_empty(), "add these pages to the README.md of docs/ or docs/internals/: {missing:#?}");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Resolves a selection to agents, and checks the author's permission for each of them (`docs/reference/wazuh-api.md`, section
+//! Resolves a selection to agents, and checks the author's permission for each of them (`docs/internals/wazuh-api.md`, section
 //! 1.11).
 //!
 //! If the author listed the objects, each one without permission is refused, and the whole change if no object remains.

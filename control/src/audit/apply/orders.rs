@@ -121,6 +121,7 @@ impl Control {
         let cause = if let RolloutState::Stopped(cause) = head.state { Some(cause) } else { None };
         let result = match command.count(Stage::Confirmed) + command.count(Stage::Written) {
             0 if order.agents == 0 && self.level >= FeatureLevel::V0_8 => AuditResult::Failed,
+            reached if reached == order.agents && head.skipped > 0 => AuditResult::Partial,
             reached if reached == order.agents => AuditResult::Done,
             _ if cause == Some(StopCause::Cancelled) => AuditResult::Cancelled,
             _ if cause.is_some() => AuditResult::Failed,

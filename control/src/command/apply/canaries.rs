@@ -159,10 +159,20 @@ impl Control {
 
 /// Plans.
 impl Control {
-    /// Returns the canaries that an upgrade of these agents would have now.
+    /// Returns the canaries that a command for these agents would have now.
     pub fn preview_canaries(&self, roll_out: &RollOut, targets: &[AgentId]) -> Vec<PlannedCanaries> {
         let canaries = roll_out.issue.upgrade.as_ref().and_then(|it| self.upgrade_canaries(it, Some(roll_out.plan)));
-        canaries.map(|canaries| self.plan_canaries(&canaries, roll_out.plan, targets.iter())).unwrap_or_default()
+        let plan = roll_out.plan;
+        match canaries {
+            Some(canaries) => self.plan_canaries(&canaries, plan, targets.iter()),
+            None if plan.canaries == 0 => Vec::new(),
+            // Without kinds, the first deliveries are the canaries.
+            None => {
+                let is_ready = |id: &AgentId| self.agents.get(*id).is_some_and(|agent| self.is_ready(agent, plan));
+                let canaries = targets.iter().copied().filter(is_ready).take(plan.canaries as usize).collect();
+                vec![PlannedCanaries { kind: "all agents".to_owned(), agents: targets.len(), canaries }]
+            }
+        }
     }
 
     /// Returns the canaries that a command which has just been issued is expected to have.

@@ -44,6 +44,7 @@ impl Control {
             rollout: Some(Rollout::new(plan)),
             state: RolloutState::default(),
             listed: 0,
+            skipped: 0,
             cancelled_by: None,
             payload: Payload::Configuration { version: Shared::new(configuration), canaries },
         };

@@ -45,7 +45,7 @@ impl Control {
     /// Returns the agents of a triggered response, and refusals for the others.
     ///
     /// Listed agents may be offline: they have until the command expires. "All" are the active agents that can read the
-    /// format, as for other commands (`docs/reference/wazuh-api.md`, section 2.15).
+    /// format, as for other commands (`docs/internals/wazuh-api.md`, section 2.15).
     pub(super) fn triggered_targets(
         &self,
         selector: &Selector,

@@ -46,6 +46,8 @@ struct StoredHead {
     canaries: Option<Shared<Canaries>>,
     #[n(17)]
     response_bytes: Option<usize>,
+    #[n(18)]
+    skipped: Option<u32>,
 }
 
 impl StoredHead {
@@ -85,6 +87,7 @@ impl<C> Encode<C> for CommandHead {
             state,
             listed,
             cancelled_by,
+            skipped,
         } = self.clone();
         let canaries = match payload {
             Payload::Upgrade { canaries, .. } | Payload::Configuration { canaries, .. } => canaries,
@@ -103,6 +106,7 @@ impl<C> Encode<C> for CommandHead {
             cancelled_by,
             canaries,
             kind: self.kind(),
+            skipped: (skipped > 0).then_some(skipped),
             active_response: self.active_response().cloned(),
             response_bytes: self.response_bytes(),
             triggered: self.triggered().cloned(),
@@ -143,6 +147,7 @@ impl<'b, C> Decode<'b, C> for CommandHead {
             state,
             listed,
             cancelled_by,
+            skipped: stored.skipped.unwrap_or(0),
         })
     }
 }

@@ -19,7 +19,7 @@ const PASSWORD_OPTIONS: [(&[&str], &str); 6] = [
 
 /// Returns the places of the secrets in all formats.
 pub(super) fn values(text: &str) -> Vec<Range<usize>> {
-    let mut search = Search { text, values: Vec::new() };
+    let mut search = Search { text, is_element: is_secret_name, values: Vec::new() };
     search.elements(0..text.len(), false, None);
     search.json_fields();
     search.assignments();
@@ -30,8 +30,17 @@ pub(super) fn values(text: &str) -> Vec<Range<usize>> {
     search.values
 }
 
+/// Returns the places of the command lines in `agent.conf`.
+pub(super) fn commands(text: &str) -> Vec<Range<usize>> {
+    let mut search = Search { text, is_element: |name| name.eq_ignore_ascii_case("command"), values: Vec::new() };
+    search.elements(0..text.len(), false, None);
+    search.values
+}
+
 struct Search<'a> {
     text: &'a str,
+    /// Selects the XML elements by their name.
+    is_element: fn(&str) -> bool,
     values: Vec<Range<usize>>,
 }
 
@@ -63,7 +72,7 @@ impl Search<'_> {
             }
             let Some((tag, _)) = rest.split('<').next().and_then(|piece| piece.split_once('>')) else { continue };
             let name = tag.split_ascii_whitespace().next().unwrap_or_default();
-            if is_secret_name(name) && !tag.ends_with('/') {
+            if (self.is_element)(name) && !tag.ends_with('/') {
                 let from = start + tag.len() + 1;
                 (open, unclosed) = (Some((name, from)), unclosed.or(Some(from)));
             } else if let Some(name) = name.strip_prefix('/') {

@@ -3,7 +3,7 @@
 use crate::base::Millis;
 use crate::cluster::Node;
 use crate::control::Control;
-use crate::ruleset::RulesetHost;
+use crate::ruleset::{HostState, RulesetHost, RulesetTrial};
 
 /// Time after the start of a node in which it still counts as a host, although it has not reported yet.
 const FIRST_REPORT_WITHIN: Millis = Millis::from_secs(60);
@@ -16,6 +16,14 @@ impl Control {
         hosts.filter(|(node, host)| {
             let is_starting = self.clock < node.started_at.plus(FIRST_REPORT_WITHIN);
             host.generation == node.generation || is_starting
+        })
+    }
+
+    /// Returns whether a running host with a loaded ruleset has not had this trial yet. Such a host gets it next.
+    pub fn has_next_host(&self, trial: &RulesetTrial) -> bool {
+        self.ruleset_hosts().any(|(node, host)| {
+            let is_running = node.lease_until.is_some() && node.generation == host.generation;
+            is_running && host.state == HostState::Loaded && !trial.hosts.contains(&node.id)
         })
     }
 }

@@ -1,4 +1,4 @@
-//! Links between users, roles, policies and rules (`docs/reference/wazuh-api.md`, section 2.21).
+//! Links between users, roles, policies and rules (`docs/internals/wazuh-api.md`, section 2.21).
 //!
 //! If a link changed, the result contains the user or role once.
 

@@ -15,6 +15,7 @@ pub(super) fn changes() -> Vec<Change> {
         newest: Some(Timestamp::from_millis(6)),
         failure: Some(BackupFailure { since: Timestamp::from_millis(7), error: label("a") }),
         lacks_key: None,
+        exposes_key: None,
     };
     let report =
         |status| Change::Notify(NotifyChange::Backups(Shared::new(ReportBackups { node: NodeId::new(2), status })));

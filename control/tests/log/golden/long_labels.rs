@@ -13,7 +13,14 @@ pub(super) fn changes() -> Vec<Change> {
     let update =
         LivenessUpdate { agent: AgentId::new(1), epoch: Epoch::new(1), keepalive_at: None, info, withholds: None };
     let (interval, since) = (Millis::from_secs(1), Timestamp::from_millis(5));
-    let status = Some(BackupStatus { interval, since, newest: None, failure: None, lacks_key: Some(true) });
+    let status = Some(BackupStatus {
+        interval,
+        since,
+        newest: None,
+        failure: None,
+        lacks_key: Some(true),
+        exposes_key: Some(true),
+    });
     let changes = vec![
         Change::RecordLiveness(RecordLiveness { updates: vec![update], refused: None }),
         Change::Notify(NotifyChange::Backups(Shared::new(ReportBackups { node: NodeId::new(2), status }))),

@@ -8,6 +8,7 @@ use reqwest::StatusCode;
 
 use super::request_error::{RequestError, read};
 use super::{Client, ConnectionError, Frontend, Hint, RETRY_TIMEOUT, Refusal, parse};
+use crate::Request;
 use crate::security::{EndLogin, RenewToken, RenewedToken};
 use crate::wazuh::login::LogIn;
 
@@ -86,8 +87,7 @@ impl<F: Frontend> Client<F> {
                 return Ok(());
             }
         }
-        let request = RenewToken::request();
-        match self.send_until(deadline, &request, None, read).await {
+        match self.send_until(deadline, &renewal(), None, read).await {
             Ok(response) => {
                 self.set_token(parse::<RenewedToken>(&response)?.token);
                 Ok(())
@@ -129,6 +129,11 @@ impl<F: Frontend> Client<F> {
     }
 }
 
+/// Returns the request for a new token. It precedes commands that only read, so its failure must not suggest a change.
+fn renewal() -> Request<RenewedToken> {
+    RenewToken::request().without_effect()
+}
+
 /// Locks a file until it is closed. Returns `false` if another process still holds the lock after `timeout`.
 async fn wait_for_lock(file: &File, timeout: Duration) -> bool {
     let deadline = Instant::now() + timeout;
@@ -163,10 +168,15 @@ mod tests {
     #[test]
     fn a_login_without_a_majority_fails_at_once() {
         let continues = |status| {
-            let refusal = Refusal { status, detail: String::new() };
+            let refusal = Refusal::new(status, "");
             is_refused(&refusal.into())
         };
         assert!(continues(StatusCode::NOT_FOUND) && continues(StatusCode::TOO_MANY_REQUESTS));
         assert!(!continues(StatusCode::SERVICE_UNAVAILABLE));
+    }
+
+    #[test]
+    fn renewal_of_a_token_is_no_change() {
+        assert!(!renewal().is_change());
     }
 }

@@ -41,7 +41,7 @@ mod tests {
         let mut probe = MajorityProbe::default();
         let mut after = |detail: Option<&str>| {
             probe.has_majority(detail.map_or(Ok("ready".to_owned()), |detail| {
-                let refusal = Refusal { status: StatusCode::SERVICE_UNAVAILABLE, detail: detail.to_owned() };
+                let refusal = Refusal::new(StatusCode::SERVICE_UNAVAILABLE, detail);
                 Err(RequestError::Temporary(refusal.into(), Duration::ZERO))
             }))
         };

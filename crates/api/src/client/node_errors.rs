@@ -90,9 +90,7 @@ mod tests {
     fn lost_majority_takes_priority_over_the_last_error() {
         let urls = ["https://a", "https://b", "https://c"].map(str::to_owned);
         let silent = || anyhow::Error::msg("nothing listens at https://c");
-        let refused = |detail: &str| {
-            anyhow::Error::new(Refusal { status: StatusCode::SERVICE_UNAVAILABLE, detail: detail.to_owned() })
-        };
+        let refused = |detail: &str| anyhow::Error::new(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, detail));
         let mut errors = NodeErrors::default();
         errors.add(0, &refused("no quorum within the request timeout; nothing was read or changed"));
         errors.add(1, &silent());

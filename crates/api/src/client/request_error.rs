@@ -13,6 +13,17 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Beginning of the detail of an error response that has none. The status follows.
 const NO_REASON: &str = "the server responded with HTTP";
 
+/// Error codes for a new password that breaks the rules. Only the remediation states them.
+const WEAK_PASSWORD: [u16; 2] = [5007, 5009];
+
+/// Fields of an error response that clients use.
+#[derive(Deserialize)]
+struct ErrorBody {
+    detail: String,
+    error: Option<u16>,
+    remediation: Option<String>,
+}
+
 /// Error response of a node. Callers find it in the chain of causes of an error.
 #[derive(Debug, thiserror::Error)]
 #[error("{detail}")]
@@ -21,6 +32,8 @@ pub struct Refusal {
     pub status: StatusCode,
     /// Reason that the node gave.
     pub detail: String,
+    /// Error code of Wazuh, if the response has one.
+    pub code: Option<u16>,
 }
 
 /// Context of the error of a change, if one of its attempts may have been applied. The cause describes only the last one.
@@ -29,6 +42,23 @@ pub struct Refusal {
 pub struct MayBeApplied;
 
 impl Refusal {
+    /// Creates a refusal without an error code.
+    pub fn new(status: StatusCode, detail: impl Into<String>) -> Self {
+        Self { status, detail: detail.into(), code: None }
+    }
+
+    /// Reads the body of an error response.
+    fn of_response(status: StatusCode, body: &str) -> Self {
+        let Ok(ErrorBody { mut detail, error: code, remediation }) = serde_json::from_str(body) else {
+            return Self::new(status, format!("{NO_REASON} {status}"));
+        };
+        // Other remediations repeat the detail, or name parameters that the user of a client does not type.
+        if let Some(rules) = remediation.filter(|_| code.is_some_and(|code| WEAK_PASSWORD.contains(&code))) {
+            detail = format!("{detail}. {rules}");
+        }
+        Self { status, detail, code }
+    }
+
     /// Returns whether the request may have had its effect. A 502 without a reason is from a proxy that has lost the node.
     fn leaves_outcome_open(&self) -> bool {
         self.status == StatusCode::GATEWAY_TIMEOUT
@@ -67,11 +97,7 @@ pub(super) fn may_have_had_effect(error: &anyhow::Error) -> bool {
 
 /// Returns the reason in the body of an error response. A proxy may send a body without one.
 pub fn error_detail(body: &str) -> Option<String> {
-    #[derive(Deserialize)]
-    struct Problem {
-        detail: String,
-    }
-    serde_json::from_str::<Problem>(body).ok().map(|problem| problem.detail)
+    serde_json::from_str::<ErrorBody>(body).ok().map(|problem| problem.detail)
 }
 
 /// Reason for a failed request.
@@ -110,8 +136,7 @@ pub(super) async fn check_status(sent: Result<Response, reqwest::Error>) -> Resu
     let seconds = |value: &header::HeaderValue| value.to_str().ok()?.parse().ok();
     let delay = response.headers().get(header::RETRY_AFTER).and_then(seconds).map_or(RETRY_DELAY, Duration::from_secs);
     let text = response.text().await.map_err(temporary)?;
-    let detail = error_detail(&text).unwrap_or_else(|| format!("{NO_REASON} {status}"));
-    let error = anyhow::Error::new(Refusal { status, detail });
+    let error = anyhow::Error::new(Refusal::of_response(status, &text));
     Err(match status {
         StatusCode::UNAUTHORIZED => RequestError::Unauthorized(error),
         StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE | StatusCode::GATEWAY_TIMEOUT => {

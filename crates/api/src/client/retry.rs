@@ -165,7 +165,7 @@ mod tests {
             let requests = Cell::new(0);
             let respond = async |_: Result<Response, reqwest::Error>| -> Result<(), RequestError> {
                 let status = statuses[requests.replace(requests.get() + 1)];
-                let error = Refusal { status: status.try_into().unwrap(), detail: "a reason".to_owned() }.into();
+                let error = Refusal::new(status.try_into().unwrap(), "a reason").into();
                 Err(match status {
                     401 => RequestError::Unauthorized(error),
                     409 => RequestError::Permanent(error),
@@ -183,7 +183,7 @@ mod tests {
         let requests = Cell::new(0);
         let respond = async |_: Result<Response, reqwest::Error>| -> Result<(), RequestError> {
             requests.set(requests.get() + 1);
-            let refusal = Refusal { status: StatusCode::SERVICE_UNAVAILABLE, detail: "no quorum".to_owned() };
+            let refusal = Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "no quorum");
             let error = if requests.get() == 1 { refusal.into() } else { anyhow::Error::msg("nothing listens") };
             Err(RequestError::Temporary(error, Duration::from_secs(1)))
         };
@@ -200,7 +200,7 @@ mod tests {
             requests.set(requests.get() + 1);
             let status =
                 if requests.get() == 1 { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::GATEWAY_TIMEOUT };
-            Err(RequestError::Temporary(Refusal { status, detail: "slow manager".to_owned() }.into(), Duration::ZERO))
+            Err(RequestError::Temporary(Refusal::new(status, "slow manager").into(), Duration::ZERO))
         };
         let sent = client.send_with_retries(&ListAgents::request().at_most_once(), None, respond).await;
         let error = format!("{:#}", sent.unwrap_err());

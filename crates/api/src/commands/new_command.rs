@@ -26,7 +26,8 @@ pub struct NewCommand {
     /// Time at which the command starts. Default: at once.
     pub not_before: Option<String>,
     /// Time at which unsent deliveries expire, at most 30 days from now. Default: one hour after the start, or one day
-    /// for an upgrade to Wazuh 5.x. The default counts only time in which the maintenance windows of the agents are open.
+    /// for an upgrade to Wazuh 5.x, or longer if the agents need more time to take their turns.
+    /// The default counts only time in which the maintenance windows of the agents are open.
     pub deadline: Option<String>,
     /// What happens to agents that are not connected: `fail` (default) leaves them out, `wait` waits for them until the
     /// deadline.
@@ -74,7 +75,7 @@ pub enum NewCommandKind {
 pub struct Targets {
     /// `true` selects all agents.
     pub all: Option<bool>,
-    /// Ids of agents.
+    /// Ids or names of agents. Digits are an id; write `name:1001` for a name that has only digits.
     pub agents: Option<Vec<String>>,
     /// Names of groups. Selects their members.
     pub groups: Option<Vec<String>>,

@@ -85,6 +85,13 @@ pub struct Agent<T = ApiTimestamp> {
     /// Time of the last log or file event that the agent has sent. Lists have it only if `select` names it, or is `all`.
     #[serde(rename = "lastEvent", skip_serializing_if = "Option::is_none")]
     pub last_event: Option<T>,
+    /// Why the agent is not connected, such as `the agent shut down`. The wording may change. Lists have it only if `select`
+    /// names it, or is `all`.
+    #[serde(rename = "offlineReason", skip_serializing_if = "Option::is_none")]
+    pub offline_reason: Option<String>,
+    /// Since when the agent is not connected. Lists have it only if `select` names it, or is `all`.
+    #[serde(rename = "offlineSince", skip_serializing_if = "Option::is_none")]
+    pub offline_since: Option<T>,
 }
 
 /// Operating system of an agent.

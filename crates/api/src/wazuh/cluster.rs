@@ -115,7 +115,7 @@ pub enum YesNo {
 /// Status of the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct ClusterStatus {
-    /// Always `yes`.
+    /// `no` while a single node continues a manager without a cluster, so that the dashboard shows its earlier alerts.
     pub enabled: YesNo,
     /// Whether this node knows a leader.
     pub running: YesNo,

@@ -20,7 +20,8 @@ pub struct AddCommandArgs {
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
     /// Addresses that the agent connects to, comma separated, for example a load balancer. The second port is for
-    /// enrollment, and defaults to the first port plus 1. Default: api.agent_addresses, or all nodes.
+    /// enrollment, and defaults to the first port plus 1. Default: api.agent_addresses, the floating
+    /// addresses, or all nodes.
     #[arg(long, value_name = "HOST[:PORT[:PORT]]", value_delimiter = ',')]
     address: Vec<String>,
     /// Include the enrollment password in the printed command. Otherwise that command prompts for the password.

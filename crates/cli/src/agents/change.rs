@@ -180,7 +180,7 @@ pub(super) async fn prepare(
     if targets.confirm.dry_run {
         let mut result = listing.to_json();
         result["dry_run"] = json!(true);
-        output.print(&result, &format!("would {effect}\n{}", listing.whole()))?;
+        output.print_unchecked(&result, &format!("would {effect}\n{}", listing.whole()))?;
         return Ok(None);
     }
     eprint!("{}", listing.short());

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
+use muster_api::ApiTimestamp;
 use muster_api::wazuh::about::GetApiInfo;
 use muster_api::wazuh::agents::Agent;
 
@@ -10,7 +11,7 @@ use super::selection::SelectionArgs;
 use crate::client::CommonArgs;
 use crate::output::{Column, ListOutput, cell};
 
-const COLUMNS: [Column<Agent>; 9] = [
+const COLUMNS: [Column<Agent>; 8] = [
     ("ID", |agent| cell(&agent.id)),
     ("NAME", |agent| cell(&agent.name)),
     ("ADDRESS", |agent| cell(&agent.ip)),
@@ -19,8 +20,18 @@ const COLUMNS: [Column<Agent>; 9] = [
     ("VERSION", |agent| cell(&agent.version)),
     ("SYSTEM", |agent| cell(&agent.os.as_ref().and_then(|os| os.name.as_ref()))),
     ("GROUPS", |agent| cell(&agent.group)),
-    ("LABELS", label::cell_of),
 ];
+
+const LABELS: Column<Agent> = ("LABELS", label::cell_of);
+
+/// Columns of a list that asks for offline agents.
+const OFFLINE: [Column<Agent>; 2] = [
+    ("SINCE", |agent| cell(&agent.offline_since.map(ApiTimestamp::to_short_text))),
+    ("REASON", |agent| cell(&agent.offline_reason)),
+];
+
+/// Columns that a table leaves out, to make room for [`OFFLINE`].
+const NOT_WITH_OFFLINE: [&str; 3] = ["VERSION", "SYSTEM", "GROUPS"];
 
 /// Arguments of `muster agents list`.
 #[derive(Debug, Args)]
@@ -70,7 +81,8 @@ pub(super) async fn run(args: &ListArgs) -> anyhow::Result<()> {
     if args.outdated {
         selection.further.push(format!("version<{}", client.send(GetApiInfo::request()).await?.data.api_version));
     }
-    let (fields, mut agents) = (args.show_labels.then_some("all"), Vec::new());
+    let shows_offline = selection.asks_for_offline();
+    let (fields, mut agents) = ((args.show_labels || shows_offline).then_some("all"), Vec::new());
     // A script that asks for web-1 must not get web-10, so only a table falls back to a search.
     if output.is_table()
         && let Some(search) = selection.as_search(&mut client).await?
@@ -85,6 +97,10 @@ pub(super) async fn run(args: &ListArgs) -> anyhow::Result<()> {
     if let Some(limit) = output.limit.filter(|limit| agents.len() > *limit) {
         eprintln!("more agents match; showing the first {limit}");
     }
-    let columns = &COLUMNS[..COLUMNS.len() - usize::from(!args.show_labels)];
-    output.print(agents, columns, |agent| cell(&agent.id))
+    let mut columns = COLUMNS.to_vec();
+    columns.extend(args.show_labels.then_some(LABELS));
+    columns.extend(OFFLINE.into_iter().filter(|_| shows_offline));
+    let is_shown = |header: &&str| !(shows_offline && NOT_WITH_OFFLINE.contains(header));
+    let shown: Vec<&str> = columns.iter().map(|(header, _)| *header).filter(is_shown).collect();
+    output.print_columns(agents, (&columns, &shown), |agent| cell(&agent.id))
 }

@@ -72,7 +72,8 @@ impl AgentReference {
 
 /// Returns the agent of each argument, in their order. `found` are the agents that meet their clauses.
 ///
-/// A name in another case counts only if no agent has exactly this name.
+/// A name in another case counts only if no agent has exactly this name. An id never selects an agent by its name: otherwise
+/// a repeated removal of the id 1001 would remove the agent named 1001.
 ///
 /// # Errors
 /// Fails if an argument means no agent, or several.
@@ -92,6 +93,8 @@ pub(super) fn resolve<'a>(references: &[AgentReference], found: &'a [Target]) ->
         let matches: BTreeSet<&Target> = with_id.into_iter().chain(reference.name.iter().flat_map(named)).collect();
         match matches.len() {
             0 => missing.push(reference),
+            1 if reference.id.is_some() && with_id.is_none() => ambiguous
+                .push(format!("no agent has the id {reference}: write name:{reference} for the agent with this name")),
             1 => agents.extend(matches),
             _ => ambiguous.push(ambiguity(reference, &matches)),
         }
@@ -126,7 +129,7 @@ mod tests {
 
     #[test]
     fn an_argument_selects_one_agent() {
-        assert_eq!(ids(&["1", "WEB", "DB-Main", "33333", "007"]), Ok(vec![1, 2, 1001, 1003, 7]));
+        assert_eq!(ids(&["1", "WEB", "DB-Main", "name:33333", "007"]), Ok(vec![1, 2, 1001, 1003, 7]));
         assert_eq!(ids(&["id:1001", "name:1001", "name:all"]), Ok(vec![1001, 1002, 8]));
         assert_eq!(ids(&["\u{feff}web\r", "2\r"]), Ok(vec![1, 2]));
         assert_eq!(ids(&["web", "id:33333", "name:1003"]).unwrap_err(), "no such agent: id:33333, name:1003");
@@ -138,6 +141,12 @@ mod tests {
                     or id:1002 for the agent named 1001";
         assert_eq!(ids(&["web", "1001"]).unwrap_err(), both);
         assert!(ids(&["Web"]).unwrap_err().starts_with("Web is ambiguous: write id:001 for"));
+    }
+
+    #[test]
+    fn unused_id_does_not_select_an_agent_by_name() {
+        let advice = "no agent has the id 33333: write name:33333 for the agent with this name";
+        assert_eq!(ids(&["33333"]).unwrap_err(), advice);
     }
 
     #[test]

@@ -49,7 +49,7 @@ pub struct RolloutArgs {
     /// Stop the rollout after this number or percentage of failures, for example 5%.
     #[arg(long, value_name = "N|N%", value_parser = threshold::parse)]
     pub(super) stop_after_failures: Option<FailureThreshold>,
-    /// Include offline agents that connect within the next hour.
+    /// Include offline agents that connect before the deadline: within an hour, or later in a large rollout.
     #[arg(long)]
     wait_for_offline: bool,
     /// Ignore maintenance windows. The override is recorded in the audit log.

@@ -30,7 +30,7 @@ type Found = BTreeMap<AgentId, Received<Agent>>;
 /// Agents that a command means. Conditions of different kinds must all be met.
 #[derive(Clone, Debug, Default, Args)]
 pub(super) struct SelectionArgs {
-    /// Ids or names of agents. If a number could be an id or a name, write id:1001 or name:1001.
+    /// Ids or names of agents. If a name has only digits, write name:1001 for the name, and id:1001 for the id.
     #[arg(value_name = "AGENT")]
     agents: Vec<AgentReference>,
     /// Only members of any of these groups, comma separated.
@@ -47,7 +47,7 @@ pub(super) struct SelectionArgs {
     #[arg(short = 'l', long, value_name = "KEY[=VALUE]", value_parser = label::condition)]
     label: Vec<String>,
     /// Only agents that match this query, for example "os.name~ubuntu;version<4.12". For the query syntax, see
-    /// docs/reference/wazuh-api.md, section 1.9.
+    /// docs/reference/query-language.md.
     #[arg(short = 'q', long, value_name = "QUERY", value_parser = query)]
     query: Option<String>,
     /// Texts of which the name or the address must contain one.
@@ -96,6 +96,11 @@ impl SelectionArgs {
     /// Returns whether there is no condition.
     pub(super) fn is_empty(&self) -> bool {
         self.agents.is_empty() && self.conditions().is_empty()
+    }
+
+    /// Returns whether `--status` names a status in which an agent can be offline.
+    pub(super) fn asks_for_offline(&self) -> bool {
+        self.status.iter().any(|status| status != "active")
     }
 
     /// Selects all active agents.
@@ -175,6 +180,7 @@ impl SelectionArgs {
                 // The next page begins after the last id, so agents that enroll or leave meanwhile shift nothing.
                 let query = [&conditions[..], &[format!("id>{last}")]].concat().join(";");
                 let request = ListAgents::request().with_parameter("q", query).with_parameter("limit", limit);
+                let request = request.with_optional_parameter("strict", self.query.is_some().then_some(true));
                 let response = client.send(request.with_optional_parameter("select", fields).keep_json()).await;
                 if response.as_ref().is_err_and(|error| has_status(error, StatusCode::BAD_REQUEST)) {
                     self.check_query(client).await?;
@@ -200,9 +206,8 @@ impl SelectionArgs {
     /// Fails if the cluster refuses the query.
     async fn check_query(&self, client: &mut Client) -> anyhow::Result<()> {
         if let Some(query) = &self.query {
-            let checked =
-                client.execute(ListAgents::request().with_parameter("q", query).with_parameter("limit", 1)).await;
-            checked.map_err(suggest_field)?;
+            let request = ListAgents::request().with_parameter("q", query).with_parameter("strict", true);
+            client.execute(request.with_parameter("limit", 1)).await.map_err(suggest_field)?;
         }
         Ok(())
     }
@@ -216,7 +221,7 @@ impl SelectionArgs {
 /// Arguments of a command for one agent. `O` has the options of its output.
 #[derive(Debug, Args)]
 pub struct AgentArgs<O: Args> {
-    /// Id or name of the agent. If a number could be an id or a name, write id:1001 or name:1001.
+    /// Id or name of the agent. If a name has only digits, write name:1001 for the name, and id:1001 for the id.
     #[arg(value_name = "AGENT")]
     agent: AgentReference,
     #[command(flatten)]
@@ -239,7 +244,7 @@ impl<O: Args> AgentArgs<O> {
 fn suggest_field(mut error: anyhow::Error) -> anyhow::Error {
     const FIELDS: &str = "id name ip registerIP status status_code version group group_config_status node_name manager dateAdd \
         lastKeepAlive lastEvent disconnection_time configSum mergedSum os.name os.platform os.version os.major os.minor os.arch \
-        os.build os.codename os.uname";
+        os.build os.codename os.uname offlineReason offlineSince";
     if let Some(Refusal { detail, .. }) = error.downcast_mut()
         && let Some(typed) = detail.split_once("unknown field").and_then(|(_, rest)| rest.split('\'').nth(1))
     {

@@ -1,8 +1,8 @@
 //! `muster agents show`
 
 use muster_api::agents::{AgentHistoryQuery, AgentTransition, GetAgentHistory};
-use muster_api::received_field;
 use muster_api::wazuh::agents::Agent;
+use muster_api::{ApiTimestamp, received_field};
 use serde_json::json;
 
 use super::label;
@@ -20,12 +20,12 @@ const PROPERTIES: [Column<Agent>; 10] = [
     ("groups", |agent| cell(&agent.group)),
     ("labels", label::cell_of),
     ("group files", |agent| cell(&agent.group_config_status)),
-    ("last event", |agent| cell(&agent.last_event)),
-    ("registered", |agent| cell(&agent.date_add)),
+    ("last event", |agent| cell(&agent.last_event.map(ApiTimestamp::to_short_text))),
+    ("registered", |agent| cell(&agent.date_add.map(ApiTimestamp::to_short_text))),
 ];
 
 const HISTORY: [Column<AgentTransition>; 4] = [
-    ("SINCE", |change| cell(&change.at)),
+    ("SINCE", |change| change.at.to_short_text()),
     ("STATUS", |change| cell(change.shown_status.as_ref().unwrap_or(&change.status))),
     ("NODE", |change| cell(&change.node)),
     (
@@ -89,9 +89,9 @@ mod tests {
         assert!(text.starts_with("It shut down.\n\nCheck it.\n\nid "), "{text}");
         assert!(text.contains("\ngroups       web\n"), "{text}");
         let changes = "\
-SINCE                 STATUS        NODE  REASON
-2027-01-15T09:00:00Z  disconnected  -     shutdown
-2027-01-15T08:00:00Z  active        n     -
+SINCE                    STATUS        NODE  REASON
+2027-01-15 09:00:00 UTC  disconnected  -     shutdown
+2027-01-15 08:00:00 UTC  active        n     -
 ";
         assert!(text.ends_with(changes), "{text}");
     }

@@ -1,4 +1,4 @@
-//! Checks the hash chain of audit records: `docs/operations/audit.md`, "The hash chain".
+//! Checks the hash chain of audit records: `docs/operations/audit.md`, "Verify the hash chain".
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;

@@ -105,6 +105,7 @@ fn summary(intact: &Intact, other_lines: u64) -> String {
     let Intact { records, first, last, removed, repeated, unchained } = intact;
     let mut text = format!("intact: {records} records, numbers {first} to {}\n", last.sequence);
     for (count, what) in [
+        (&first.saturating_sub(1), "earlier records that were not checked"),
         (removed, "removed early by the cluster, because a quota was full"),
         (repeated, "repeated, with the same content"),
         (unchained, "not checked, because earlier versions wrote them without a hash"),

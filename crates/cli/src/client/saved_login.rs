@@ -10,6 +10,7 @@ use reqwest::Url;
 use serde::{Deserialize, Serialize};
 
 use super::ContextName;
+use super::sso::is_sso_user;
 use crate::input::text_file;
 use crate::private_files::create_dir;
 
@@ -72,25 +73,27 @@ impl SavedLogin {
         written.with_context(|| format!("cannot write {}", path.display()))
     }
 
-    /// Stores the token of this login. Does nothing if the user has logged out or used another login meanwhile: a command
-    /// that runs for long must not bring its own login back.
-    ///
-    /// # Errors
-    /// Fails if the file is damaged or cannot be written.
-    pub(crate) fn save_token(&self) -> anyhow::Result<()> {
-        match Self::load(&self.context)? {
-            Some(stored) if self.is_same(&stored) => Self { token: self.token.clone(), ..stored }.save(),
+    /// Stores a new token of this login. Does nothing if the user has logged out or used another login meanwhile: a command
+    /// that runs for long must not bring its own login back. A failure is only a warning, because the user can log in again.
+    pub fn save_token(&self, token: &str) {
+        let saved = Self::load(&self.context).and_then(|stored| match stored {
+            Some(stored) if self.is_same(&stored) => Self { token: token.to_owned(), ..stored }.save(),
             _ => Ok(()),
+        });
+        if let Err(error) = saved {
+            eprintln!("muster: warning: {error:#}");
         }
     }
 
     /// Opens the file that commands lock while they renew this login. The login's own file is replaced by each write.
-    pub(crate) fn lock_file(&self) -> Option<fs::File> {
-        fs::File::create(self.context.path().ok()?.with_extension("lock")).ok()
+    /// Only single sign-on needs the lock. A login with a password would hold it during a prompt.
+    pub fn lock_file(&self) -> Option<fs::File> {
+        let path = self.context.path().ok().filter(|_| is_sso_user(&self.user))?;
+        fs::File::create(path.with_extension("lock")).ok()
     }
 
     /// Returns the token that the file has now, unless the user has logged out or used another login meanwhile.
-    pub(crate) fn stored_token(&self) -> Option<String> {
+    pub fn stored_token(&self) -> Option<String> {
         Self::load(&self.context).ok()?.filter(|stored| self.is_same(stored)).map(|stored| stored.token)
     }
 

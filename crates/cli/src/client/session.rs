@@ -64,20 +64,14 @@ impl Frontend for Session {
         Ok(password.reveal().to_owned())
     }
 
-    /// Stores the token for the next command. Without it, the next command only has to log in again.
     fn token_changed(&mut self, token: &str) {
-        if let Some(saved) = &mut self.saved {
-            token.clone_into(&mut saved.token);
-            if let Err(error) = saved.save_token() {
-                eprintln!("muster: warning: {error:#}");
-            }
+        if let Some(saved) = &self.saved {
+            saved.save_token(token);
         }
     }
 
-    /// Only single sign-on needs the lock. A login with a password would hold it during a prompt.
     fn renewal_lock(&self) -> Option<std::fs::File> {
-        let is_shared = is_sso_user(&self.credentials.user) && self.credentials.token.is_none();
-        self.saved.as_ref().filter(|_| is_shared)?.lock_file()
+        self.saved.as_ref().filter(|_| self.credentials.token.is_none())?.lock_file()
     }
 
     fn stored_token(&self) -> Option<String> {

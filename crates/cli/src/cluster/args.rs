@@ -245,7 +245,7 @@ pub struct RemoveArgs {
 /// What a removal does about the node's spool.
 #[derive(Debug, Args)]
 pub(super) struct SpoolArgs {
-    /// Remove the node although events wait in its spool. They never raise alerts.
+    /// Remove the node although events may wait in its spool. Required if the node has a manager and is down.
     #[arg(long)]
     discard_events: bool,
 }

@@ -77,6 +77,9 @@ fn verdict(name: &str, impact: Option<&HostImpact>) -> String {
         false if !host.hosts_compared || host.enrollment_uncertain => {
             "but not everything could be checked, so stopping its host may not be safe"
         }
+        false if !host.not_checked.is_empty() => {
+            "and no check speaks against stopping its host, but some were incomplete"
+        }
         false => "and its host is safe to stop while the other nodes keep running",
     };
     format!("{name} is drained, {result}.\n{}", impact::findings(host))
@@ -107,5 +110,12 @@ mod tests {
             "node_id": 1, "name": "node-1", "effects": [], "not_checked": [], "hosts_compared": true, "enrollment_uncertain": true,
         });
         assert!(verdict("node-1", Some(&serde_json::from_value(host).unwrap())).contains("may not be safe"));
+    }
+
+    #[test]
+    fn host_with_an_incomplete_check_is_not_called_safe() {
+        let host = json!({ "node_id": 1, "name": "node-1", "effects": [], "not_checked": ["Agents."], "hosts_compared": true });
+        let text = verdict("node-1", Some(&serde_json::from_value(host).unwrap()));
+        assert!(!text.contains("safe") && text.ends_with("incomplete: Agents.\n"), "{text}");
     }
 }

@@ -10,7 +10,7 @@ use crate::output::aligned;
 
 /// Next step after the loss of the majority.
 pub(super) const REMEDY: &str = "start the missing nodes, or, if their disks are lost, see \
-                                 \"Two of three nodes are lost\" in docs/operations/runbook.md";
+                                 docs/operations/lost-node.md#two-of-three-nodes-are-lost";
 
 /// Returns why the node cannot read the current state, and the next step. `None` if it is ready again.
 pub(super) fn obstacle(view: &Cluster) -> Option<String> {

@@ -95,7 +95,7 @@ async fn until_complete(
                 shown = missing;
             }
         } else if complete_since.get_or_insert_with(Instant::now).elapsed() >= STABLE_TIME {
-            check_agents(fleet, members::connected_agents(&members))?;
+            check_reconnected(fleet, members::connected_agents(&members))?;
             return Ok(members);
         }
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -103,7 +103,10 @@ async fn until_complete(
 }
 
 /// Checks that most agents are connected again. A few may be gone for other reasons.
-fn check_agents(fleet: usize, connected: usize) -> anyhow::Result<()> {
+///
+/// # Errors
+/// Fails if more than a third of the fleet is missing.
+pub fn check_reconnected(fleet: usize, connected: usize) -> anyhow::Result<()> {
     let gone = fleet.saturating_sub(connected);
     ensure!(gone <= fleet / 3, "{gone} of {fleet} agents did not reconnect; do not restart another node");
     if gone > 0 {
@@ -119,7 +122,7 @@ mod tests {
     #[test]
     fn wait_tolerates_a_third_of_the_agents_missing() {
         for (fleet, connected, is_fine) in [(0, 0, true), (9, 9, true), (9, 6, true), (9, 5, false), (9, 12, true)] {
-            assert_eq!(check_agents(fleet, connected).is_ok(), is_fine, "{connected} of {fleet}");
+            assert_eq!(check_reconnected(fleet, connected).is_ok(), is_fine, "{connected} of {fleet}");
         }
     }
 }

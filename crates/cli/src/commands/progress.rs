@@ -145,6 +145,8 @@ async fn show_until_end(client: &mut Client, command: u64, line: &mut ProgressLi
                 }
             }
             ensure!(total == 0, "command {command} did not succeed for {total} of {} agents", head.deliveries);
+            let has_skipped = head.skipped.is_some() || head.outcome == Some(CommandOutcome::PartlyFailed);
+            ensure!(!has_skipped, "command {command} skipped some agents, which could not receive it");
             return Ok(());
         }
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -181,6 +183,7 @@ pub(super) fn summary(command: &Command) -> String {
         .iter()
         .filter(|(_, count)| **count > 0)
         .map(|(stage, count)| format!("{count} {stage}"))
+        .chain(command.skipped.map(|count| format!("{count} skipped")))
         .collect();
     let stages = if stages.is_empty() { "no agents".to_owned() } else { stages.join(", ") };
     let cause = match command.stopped_by {

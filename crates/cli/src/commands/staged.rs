@@ -105,18 +105,24 @@ fn awaited_lines(command: &Command) -> String {
 /// Fails with [`RolledBack`]. Fails with [`Unconfirmed`] if the version was superseded, has failed for some agents, or is still
 /// staged.
 pub(super) fn verdict(command: &Command, configuration: &CommandConfiguration) -> anyhow::Result<()> {
-    let (name, id) = (name(configuration), command.id);
+    let (name, id, failures) = (name(configuration), command.id, command.failures.unwrap_or_default());
     if let Some(cause) = &command.stopped_by {
         ensure!(
             *cause != StopCause::Superseded,
             Unconfirmed(format!("{name} did not become current, because {}", explain(cause)))
         );
+        // The same files would fail again.
+        let has_failed = matches!(cause, StopCause::CanaryFailed | StopCause::TooManyFailures) || failures > 0;
+        let next = if has_failed {
+            "to see what to correct: muster commands show"
+        } else {
+            "to stage it again: muster commands retry"
+        };
         let user = command.cancelled_by.as_ref();
         let cause = user.map_or_else(|| explain(cause).to_owned(), |user| format!("{} cancelled it", cell(user)));
-        let text = format!("{name} was rolled back, because {cause}; to stage it again: muster commands retry {id}");
+        let text = format!("{name} was rolled back, because {cause}; {next} {id}");
         return Err(RolledBack(text).into());
     }
-    let failures = command.failures.unwrap_or_default();
     if !command.finished {
         eprintln!("{}the command continues: muster commands show {id}", awaited_lines(command));
         let confirmed = command.count(&api::Stage::Confirmed) as usize;
@@ -192,6 +198,16 @@ mod tests {
         assert_eq!(tolerated.to_string(), "version 4 of web is current, but failed for 1 agent");
         for cause in ["canary_failed", "cancelled", "of_a_later_version"] {
             assert!(ended(json!(cause), 0).unwrap_err().is::<RolledBack>(), "{cause}");
+        }
+    }
+
+    #[test]
+    fn files_that_have_failed_are_not_offered_again() {
+        for (cause, failures, next) in
+            [("canary_failed", 1, "show 17"), ("cancelled", 2, "show 17"), ("deadline_passed", 0, "retry 17")]
+        {
+            let error = ended(json!(cause), failures).unwrap_err().to_string();
+            assert!(error.ends_with(next), "{error}");
         }
     }
 }

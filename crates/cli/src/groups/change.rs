@@ -28,8 +28,8 @@ pub(super) const HELP: &str = "\
 A staged change goes to a few canary agents first, then to the rest of the group in waves. The command shows the \
 progress. If you press Ctrl-C, the rollout continues in the background.
 
-Exit codes: 0 if the change was applied, 65 if it was rolled back, 1 if it was applied but failed on some agents, or \
-for any other error.
+Exit codes: 0 if the change was applied, 65 if agents would reject the file or the change was rolled back, 1 if it \
+was applied but failed on some agents, or for any other error.
 
 If only offline agents remain, the change stays staged for them, and the command exits. The exit code is then 0 if at \
 least one agent has confirmed the change and none has failed, and 1 otherwise.";

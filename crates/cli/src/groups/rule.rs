@@ -35,8 +35,8 @@ pub enum RuleCommand {
     /// Sets a group's membership rule, after showing which agents would join or leave the group.
     ///
     /// The rule is evaluated when an agent enrolls and when its attributes change. Manually assigned agents stay in the
-    /// group. Agents report their own attributes and could fake them to join, so do not store secrets in a group that
-    /// has a rule.
+    /// group. Agents report their own attributes and could fake them to join, so the rule adds no members while the
+    /// group's files contain a secret.
     Set(SetArgs),
     /// Removes a group's membership rule. Only manually assigned agents stay in the group.
     Remove(RemoveArgs),

@@ -2,13 +2,14 @@
 
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use clap::{ArgGroup, Args};
 use muster_api::groups::text_diff::unified_diff;
+use muster_api::groups::versions::{DiffQuery, GetGroupDiff, ListGroupVersions, VersionState};
 use muster_api::groups::{GetPreviousGroupFile, GroupChange, GroupChangesQuery, ListGroupChanges, UndoGroupChange};
 use muster_api::query::PageQuery;
 use muster_api::wazuh::groups::GetGroupFile;
-use muster_api::{Received, received_field};
+use muster_api::{ApiTimestamp, Received, received_field};
 use muster_control::secrets::masked;
 use serde_json::json;
 
@@ -65,6 +66,9 @@ pub(super) async fn undo(args: &UndoArgs) -> anyhow::Result<()> {
     let mut changes = read(&mut client, args.group.as_ref()).await?.into_iter().map(|change| change.value);
     let change = changes.find(|change| args.change.is_none_or(|index| index == change.index));
     let change = change.context("nothing to undo: `muster groups changes` lists the changes that are still stored")?;
+    if let (Some(group), None) = (&args.group, args.change) {
+        check_is_latest(&mut client, group, &change).await?;
+    }
     let index = change.index;
     ensure!(change.undoable, "change {index} cannot be undone: the earlier content of a file is not stored");
     let (diff, count) = preview(&mut client, &change).await?;
@@ -81,6 +85,31 @@ pub(super) async fn undo(args: &UndoArgs) -> anyhow::Result<()> {
     let done = client.send_once(UndoGroupChange::request(index)).await?;
     result["message"] = json!(done.message);
     args.common.output.print(&result, &format!("{}\n", done.message))
+}
+
+/// Checks that an undo of `change` reverts the newest version of the group, unless that version is older. The list of changes
+/// lacks added and deleted files, so its first entry may be an earlier change, or only a part of the latest one.
+async fn check_is_latest(client: &mut Client, group: &str, change: &GroupChange) -> anyhow::Result<()> {
+    let versions = client.send(ListGroupVersions::request(group, &PageQuery::first(MAX_LIMIT))).await?.versions;
+    let Some(current) = versions.iter().find(|version| version.state == VersionState::Current) else { return Ok(()) };
+    let (number, changed_at) = (current.version, Some(change.at.timestamp()));
+    let is_later = current.at.map(ApiTimestamp::timestamp) > changed_at;
+    // The files of a staged version change when its rollout ends.
+    let is_same =
+        !change.files.is_empty() && current.ended_at.or(current.at).map(ApiTimestamp::timestamp) == changed_at;
+    if !is_later && !is_same {
+        return Ok(());
+    }
+    let diff = client.send(GetGroupDiff::request(group, number, &DiffQuery { against: None, mask: true })).await?;
+    let left_out = diff.changes.iter().find(|file| !change.files.contains(&format!("{group}/{}", file.path)));
+    if let Some(file) = left_out.filter(|_| diff.has_base) {
+        bail!(
+            "an undo would not revert {} in version {number} of {group}: use `muster groups restore` with an earlier \
+             version, or --change with a number from `muster groups changes`",
+            file.path
+        );
+    }
+    Ok(())
 }
 
 /// Reads the changes, newest first.

@@ -96,6 +96,13 @@ impl ImportPlan {
             let name = known.name.unwrap_or_default();
             plan.left_out.push(format!("agent {id:03} ({name}) has no key in client.keys: it cannot connect"));
         }
+        let waiting = GroupName::waiting_group();
+        if plan.groups.contains(waiting.as_str()) {
+            plan.notes.push(format!(
+                "the group {waiting} is from an earlier muster cluster, which withheld the secrets of default from its \
+                 members. It becomes an ordinary group: if you delete it, these agents get default with its secrets"
+            ));
+        }
         plan.through = plan.agents.last().map_or(plan.through, |last| plan.through.max(last.id));
         plan
     }
@@ -223,6 +230,15 @@ mod tests {
             assert!(plan.left_out.iter().any(|line| line.contains(word)), "{word}: {:?}", plan.left_out);
         }
         assert_eq!(plan.left_out.len(), words.len(), "{:?}", plan.left_out);
+    }
+
+    #[test]
+    fn waiting_group_is_explained() {
+        let agents = BTreeMap::from([(1, known("web-01", &["muster-waiting"]))]);
+        let plan =
+            ImportPlan::new(keys("001 web-01 any k1\n"), Some(GlobalDb { agents, ..GlobalDb::default() }), set(&[]));
+        assert_eq!(plan.agents[0].body().groups, ["muster-waiting"]);
+        assert!(matches!(&plan.notes[..], [note] if note.contains("these agents get default")), "{:?}", plan.notes);
     }
 
     #[test]

@@ -207,9 +207,8 @@ impl Making {
                 if is_from_setup(hash)
                     || default_passwords(&user.name).iter().any(|it| is_imported_password(hash, it) != Some(false))
                 {
-                    let why =
-                        "default password, or a hash in an unsupported format; it keeps its password in the cluster";
-                    self.plan.remarks.push(format!("user {} has the {why}", user.name));
+                    let why = "it is a default password, or its hash has an unsupported format";
+                    self.plan.remarks.push(format!("the password of user {} is not imported: {why}", user.name));
                     continue;
                 }
             }

@@ -60,7 +60,14 @@ impl ResultOutput {
 
     /// Prints the result of a dry run that has only a description, such as `remove the role ops`.
     pub(crate) fn print_dry_run(self, effect: &str) -> anyhow::Result<()> {
-        self.print(&json!({ "dry_run": true, "effect": effect }), &format!("would {effect}\n"))
+        self.print_unchecked(&json!({ "dry_run": true, "effect": effect }), &format!("would {effect}\n"))
+    }
+
+    /// Prints the result of a dry run for which the cluster has not seen the request.
+    pub(crate) fn print_unchecked(self, value: &serde_json::Value, text: &str) -> anyhow::Result<()> {
+        self.print(value, text)?;
+        eprintln!("not checked: your permission for this change");
+        Ok(())
     }
 
     /// Prints text for people before the result. With JSON and YAML, it goes to standard error.

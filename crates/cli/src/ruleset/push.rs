@@ -127,7 +127,10 @@ fn edits(plan: &RulesetPlan<'_>, deletes: bool) -> Vec<RulesetEdits> {
 }
 
 /// Sends the edits as one change, and waits for its result. The cluster ends each trial in time.
-async fn send(client: &mut Client, parts: &[RulesetEdits]) -> anyhow::Result<RulesetChangeInfo> {
+///
+/// # Errors
+/// Fails if the cluster is unreachable.
+pub(crate) async fn send(client: &mut Client, parts: &[RulesetEdits]) -> anyhow::Result<RulesetChangeInfo> {
     let (name, staged) = (format!("{:032x}", rand::random::<u128>()), parts.len() - 1);
     for (part, edits) in (0..).zip(&parts[..staged]) {
         let request = StageRulesetEdits::request(&RulesetPartQuery { import: name.clone(), part }, edits);

@@ -1,4 +1,6 @@
 //! Limit for the new agents that one address enrolls over time.
+//!
+//! Loopback has no exception, because a proxy on the same machine would then turn the limit off for all agents.
 
 use std::net::IpAddr;
 use std::sync::{Mutex, PoisonError};

@@ -7,8 +7,8 @@ use serde::Serialize;
 pub struct Finding {
     /// Name of the test.
     pub check: String,
-    /// False if it failed.
-    pub ok: bool,
+    /// Whether it passed. It is `None` if it could not run.
+    pub ok: Option<bool>,
     /// False if it could not run. It has not passed then, but has not failed either.
     pub checked: bool,
     /// What was found.
@@ -23,22 +23,27 @@ impl Finding {
 
     /// Returns a test that passed.
     pub fn passed(check: &str, detail: impl ToString) -> Self {
-        Self { check: check.to_owned(), ok: true, checked: true, detail: detail.to_string(), fix: None }
+        Self { check: check.to_owned(), ok: Some(true), checked: true, detail: detail.to_string(), fix: None }
     }
 
     /// Returns a test that could not run.
     pub fn not_checked(check: &str, reason: impl ToString) -> Self {
-        Self { checked: false, ..Self::passed(check, reason) }
+        Self { ok: None, checked: false, ..Self::passed(check, reason) }
     }
 
     /// Returns a test that failed.
     pub fn failed(check: &str, detail: impl ToString, fix: impl ToString) -> Self {
         Self {
             check: check.to_owned(),
-            ok: false,
+            ok: Some(false),
             checked: true,
             detail: detail.to_string(),
             fix: Some(fix.to_string()),
         }
+    }
+
+    /// Returns whether the test ran and failed.
+    pub fn has_failed(&self) -> bool {
+        self.ok == Some(false)
     }
 }

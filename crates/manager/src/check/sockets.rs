@@ -128,7 +128,7 @@ mod tests {
         let first = async |node_runs| node_sockets(&home, &account, node_runs).await.remove(0);
         assert_eq!(first(false).await.fix.as_deref(), Some("start muster"));
         let _reader = UnixDatagram::bind(home.alerts_dir().join("ar")).unwrap();
-        assert!(first(true).await.ok);
+        assert_eq!(first(true).await.ok, Some(true));
         assert!(first(false).await.detail.contains("the node does not answer"));
         let _remoted = UnixListener::bind(home.join("queue/sockets/remote")).unwrap();
         assert!(first(true).await.detail.contains("remoted is still serving agents"));
@@ -146,7 +146,7 @@ mod tests {
             stream.write_all(&sized::frame(b"err Couldn't open DB global")).await.unwrap();
         };
         let (findings, ()) = tokio::join!(daemons(&home), daemon);
-        assert_eq!(findings.iter().map(|one| one.ok).collect::<Vec<_>>(), [true, false, false, false, true]);
+        assert_eq!(findings.iter().map(|one| one.ok).collect::<Vec<_>>(), [true, false, false, false, true].map(Some));
         assert!(findings[2].detail.contains("Couldn't open DB"), "{findings:?}");
         events.set_nonblocking(true).unwrap();
         assert!(events.recv(&mut [0]).is_err(), "analysisd gets no event");

@@ -33,14 +33,15 @@ pub(super) fn repair(home: &Home, control: &Control, may_remove: bool) -> (Vec<G
             ));
         }
     };
-    for group in control.groups().filter(|group| !FILES.contains(&group.name.as_str())) {
-        let folder = home.groups_dir().join(group.name.as_str());
+    let waiting = control.waiting_group();
+    for group in control.groups().map(|group| &group.name).chain(&waiting).filter(|it| !FILES.contains(&it.as_str())) {
+        let folder = home.groups_dir().join(group.as_str());
         create(&folder).unwrap_or_else(|error| note(&folder, error));
     }
     let entries = fs::read_dir(home.groups_dir()).into_iter().flatten().flatten().filter(|_| may_remove);
     for name in entries.filter_map(|entry| entry.file_name().to_str()?.parse::<GroupName>().ok()) {
         let folder = home.groups_dir().join(name.as_str());
-        if control.group(&name).is_none() && folder.join(MARK).exists() {
+        if control.group(&name).is_none() && waiting.as_ref() != Some(&name) && folder.join(MARK).exists() {
             match take_away(&folder, &home.join(REMOVED), &name) {
                 Ok(()) => removed.push(name),
                 Err(error) => note(&folder, error),
@@ -182,6 +183,18 @@ mod tests {
         fs::File::create(folder.join("of-a-package.txt")).unwrap().set_modified(built_at).unwrap();
         let edits = ignored_edits(&home, &state.control);
         assert!(matches!(&edits[..], [edit] if edit.contains("`muster groups put-file web list.txt /")), "{edits:?}");
+    }
+
+    #[test]
+    fn waiting_group_has_a_folder_while_an_agent_waits() {
+        let directory = tempfile::tempdir().unwrap();
+        let (home, mut state) = (Home::new(directory.path().to_owned()), State::new());
+        fs::create_dir_all(home.groups_dir()).unwrap();
+        let agent = state.enroll_waiting("web-01", &"7".repeat(64));
+        assert_eq!(repair(&home, &state.control, true), (vec![], Ok(())));
+        assert!(home.groups_dir().join("muster-waiting").is_dir());
+        state.remove(agent);
+        assert_eq!(repair(&home, &state.control, true), (vec![GroupName::waiting_group()], Ok(())));
     }
 
     #[test]

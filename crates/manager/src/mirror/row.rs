@@ -92,9 +92,10 @@ pub(super) fn repair(
     let row = row.unwrap_or_else(|| insert(agent, &mut requests));
     let mut columns = identity_columns(agent, &row);
 
-    let groups: Vec<&str> = agent.groups.iter().map(|group| group.as_str()).collect();
+    let waiting = control.group_rules().withholds_default(agent).then(GroupName::waiting_group);
+    let groups: Vec<&str> = agent.groups.iter().chain(&waiting).map(GroupName::as_str).collect();
     // An agent that waits for a group has none on purpose. Any other row keeps its groups, which an import may have left out.
-    let knows_groups = !groups.is_empty() || !agent.awaited_groups().is_empty();
+    let knows_groups = !agent.groups.is_empty() || !agent.awaited_groups().is_empty() || row.group.is_empty();
     if knows_groups && (row.group != groups.join(",") || row.memberships != groups.len()) {
         let data = [json!({ "id": id, "groups": groups })];
         requests

@@ -312,12 +312,13 @@ async fn read(database: &mut Database, agents: &[AgentId]) -> io::Result<BTreeMa
 
 /// Deletes removed groups, and inserts missing ones. modulesd does the same, so a refusal is no fault.
 async fn repair_groups(database: &mut Database, control: &Control, removed: &[GroupName]) -> io::Result<()> {
-    let names: Vec<&GroupName> = control.groups().map(|group| &group.name).collect();
+    let waiting = control.waiting_group();
+    let names: Vec<&GroupName> = control.groups().map(|group| &group.name).chain(&waiting).collect();
     let searches: Vec<String> = names.iter().map(|name| format!("global find-group {name}")).collect();
     let found = database.send(&searches).await?;
     let missing = names.iter().zip(found).filter(|(_, found)| !found.as_ref().is_ok_and(|rows| rows.contains("id")));
     let inserts = missing.map(|(name, _)| format!("global insert-agent-group {name}"));
-    let deletions = removed.iter().filter(|name| control.group(name).is_none());
+    let deletions = removed.iter().filter(|name| !names.contains(name));
     let requests: Vec<String> = deletions.map(|name| format!("global delete-group {name}")).chain(inserts).collect();
     database.send(&requests).await.map(drop)
 }

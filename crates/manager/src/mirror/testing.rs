@@ -2,8 +2,8 @@
 
 use muster_control::{
     AgentId, AgentInfo, AgentSet, Change, ChangeId, CloseCause, CloseSession, CloseSessions, Control, EnrollAgent,
-    Entry, FeatureLevel, Generation, GroupName, LivenessUpdate, Millis, NodeId, OpenSession, OpenSessions,
-    RecordLiveness, RemoveAgents, RemoveGroups, RenewLease, ShortText, Timestamp,
+    Entry, FeatureLevel, FileContent, FilePath, Generation, GroupName, LivenessUpdate, Millis, NodeId, OpenSession,
+    OpenSessions, PutGroupFile, RecordLiveness, RemoveAgents, RemoveGroups, RenewLease, ShortText, Timestamp,
 };
 
 const NODE: NodeId = NodeId::new(1);
@@ -43,6 +43,20 @@ impl State {
 
     pub(super) fn enroll(&mut self, name: &str, key: &str) -> AgentId {
         self.apply(Change::EnrollAgent(EnrollAgent::new(name.parse().unwrap(), key.parse().unwrap())));
+        self.control.last_agent()
+    }
+
+    pub(super) fn add_default_secret(&mut self) {
+        let group = self.create_group("default");
+        let content = FileContent::new(&b"<agent_config><secret_key>abc</secret_key></agent_config>"[..]);
+        self.apply(Change::PutGroupFile(PutGroupFile { group, path: FilePath::agent_conf(), content, keep: false }));
+    }
+
+    /// Gives the default group a secret, and enrolls an agent without a password.
+    pub(super) fn enroll_waiting(&mut self, name: &str, key: &str) -> AgentId {
+        self.add_default_secret();
+        let enrollment = EnrollAgent::new(name.parse().unwrap(), key.parse().unwrap());
+        self.apply(Change::EnrollAgent(EnrollAgent { is_anonymous: Some(true), ..enrollment }));
         self.control.last_agent()
     }
 

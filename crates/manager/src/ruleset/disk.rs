@@ -118,6 +118,12 @@ impl Disk {
         Ok(extra.partition(|path| !files.is_taken_over(path.kind()) || self.record.known.contains_key(path.as_str())))
     }
 
+    /// Returns a local rule or decoder file that would remain as drift beside these files.
+    pub(super) fn stray_file(&self, files: &RulesetFiles) -> io::Result<Option<RulesetPath>> {
+        // analysisd only ignores a rule whose list is missing, but it does not start without a decoder or a parent.
+        Ok(self.extra_files(files)?.1.into_iter().find(|path| path.kind() != FileKind::Lists))
+    }
+
     /// Returns the files to remove, then those to write. It also updates the drift in the record.
     pub(super) fn compare(&mut self, files: &RulesetFiles) -> io::Result<Vec<Difference>> {
         let (removed, drift) = self.extra_files(files)?;

@@ -5,8 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use muster_control::{
-    FileKind, HostState, LogIndex, Ruleset, RulesetEdit, RulesetFiles, RulesetPath, RulesetRefusal, RulesetTrial,
-    Verdict,
+    FileKind, HostState, LogIndex, Ruleset, RulesetEdit, RulesetFiles, RulesetRefusal, RulesetTrial, Verdict,
 };
 use tokio::sync::Mutex;
 
@@ -178,6 +177,15 @@ impl Host {
         .await
     }
 
+    /// Returns the verdict that passes the trial to the next host, if this host has a rule or decoder file that the cluster
+    /// lacks. A change that depends on such a file would pass here, and fail on the other hosts.
+    pub(super) async fn decline_trial(&mut self, ruleset: &Ruleset) -> Option<(Verdict, Vec<String>)> {
+        let files = ruleset.files_on_trial()?;
+        let path = self.on_disk(move |disk| disk.stray_file(&files)).await.ok()??; // the trial reports an error
+        self.may_use_trial = false;
+        Some((Verdict::Unable, vec![format!("the host has etc/{path}, which the cluster does not have")]))
+    }
+
     /// Lets analysisd load the files of a trial. If it accepts them, the write stays open for [`Host::keep_trial`].
     pub(super) async fn try_change(&mut self, ruleset: &Ruleset, trial: &RulesetTrial) -> (Verdict, Vec<String>) {
         match self.judge(ruleset, trial).await {
@@ -286,9 +294,7 @@ fn check_edits(
             RulesetEdit::Append(..) | RulesetEdit::Delete(_) | RulesetEdit::TakeOver(_) => {}
         }
     }
-    // analysisd only ignores a rule whose list is missing, but it does not start without a decoder or a parent.
-    let is_needed = |path: &RulesetPath| path.kind() != FileKind::Lists && files.get(path).is_none() && disk.has(path);
-    if let Some(path) = disk.record.drift.iter().filter_map(|path| path.parse().ok()).find(is_needed) {
+    if let Ok(Some(path)) = disk.stray_file(files) {
         warnings.push(format!(
             "the host tried the change together with etc/{path}, which the cluster does not have; if the change depends \
              on such a file, adopt it now, or the managers of the other hosts may not start"

@@ -10,6 +10,21 @@ use crate::home::Home;
 /// Option for the alerts about disconnected agents. With it, each host would raise them. muster does it once.
 const MONITOR_AGENTS: &str = "monitord.monitor_agents";
 
+/// Options of the analysis daemon that change alerts. Its threads, queues and logs may suit each host.
+const OF_DETECTION: [&str; 11] = [
+    "analysisd.decoder_order_size",
+    "analysisd.default_timeframe",
+    "analysisd.fts_list_size",
+    "analysisd.fts_min_size_for_str",
+    "analysisd.geoip_jsonout",
+    "analysisd.label_cache_maxage",
+    "analysisd.log_fw",
+    "analysisd.show_hidden_labels",
+    "analysisd.stats_maxdiff",
+    "analysisd.stats_mindiff",
+    "analysisd.stats_percent_diff",
+];
+
 /// The content of the file.
 #[derive(Clone, Debug)]
 pub struct InternalOptions {
@@ -23,8 +38,24 @@ impl InternalOptions {
     /// # Errors
     /// If the file is unreadable.
     pub fn read(home: &Home) -> Result<Self, SetupError> {
-        let path = home.join("etc/local_internal_options.conf");
+        Self::read_file(home.join("etc/local_internal_options.conf"))
+    }
+
+    fn read_file(path: PathBuf) -> Result<Self, SetupError> {
         Ok(Self { lines: TextLines::new(&read_optional(&path)?.unwrap_or_default()), path })
+    }
+
+    /// Returns the effective values of the options that change alerts, in a form that hosts can compare.
+    ///
+    /// # Errors
+    /// If this file or the file with the defaults is unreadable.
+    pub fn of_detection(home: &Home) -> Result<String, SetupError> {
+        let mut options = Self::read(home)?.options();
+        options.extend(Self::read_file(home.join("etc/internal_options.conf"))?.options());
+        let first = |wanted: &&str| options.iter().find(|(_, name, _)| name == wanted);
+        let lines: Vec<_> =
+            OF_DETECTION.iter().filter_map(first).map(|(_, name, value)| format!("{name}={value}")).collect();
+        Ok(lines.join("\n"))
     }
 
     /// Returns the path of the file.
@@ -107,5 +138,19 @@ mod tests {
         options("remoted.worker_pool=8\n#remoted.debug=2\nmonitord.delete_old_agents=60\n").translate(&mut settings);
         assert!(settings.notes[0].contains("support remoted.worker_pool:"), "{:?}", settings.notes);
         assert!(settings.notes[1].contains("muster agents retention"));
+    }
+
+    #[test]
+    fn only_effective_options_of_detection_are_compared() {
+        let directory = tempfile::tempdir().unwrap();
+        let home = Home::new(directory.path().to_owned());
+        std::fs::create_dir(home.join("etc")).unwrap();
+        std::fs::write(home.join("etc/internal_options.conf"), "analysisd.decoder_order_size=256\n").unwrap();
+        let compared = |local: &str| {
+            std::fs::write(home.join("etc/local_internal_options.conf"), local).unwrap();
+            InternalOptions::of_detection(&home).unwrap()
+        };
+        assert_eq!(compared("analysisd.event_threads=8\nanalysisd.decoder_order_size=256\n"), compared(""));
+        assert_ne!(compared("analysisd.decoder_order_size=1024\n"), compared(""));
     }
 }

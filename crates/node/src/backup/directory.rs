@@ -16,7 +16,7 @@ use time::format_description::BorrowedFormatItem;
 use time::macros::format_description;
 use time::{OffsetDateTime, PrimitiveDateTime};
 
-use super::mount_point;
+use super::{generated_key, mount_point};
 use crate::config::BackupConfig;
 use crate::snapshot_file::{UNFINISHED, Unfinished};
 
@@ -52,18 +52,33 @@ pub(super) struct BackupDirectory {
 
 impl BackupDirectory {
     pub(super) fn new(
-        config: BackupConfig,
+        mut config: BackupConfig,
         cluster: &ClusterId,
         node: NodeId,
         data_dir: PathBuf,
         reserve_bytes: u64,
     ) -> Self {
+        // Encrypted backups stay encrypted if the operator only moves them to another directory.
+        if config.lacks_key && generated_key::exists(&data_dir) {
+            (config.lacks_key, config.generates_key) = (false, true);
+        }
         Self { config, prefix: format!("{cluster}-node-{node}-"), data_dir, reserve_bytes }
+    }
+
+    /// Returns whether the node has no key, although the operator has not chosen unencrypted backups.
+    pub(super) fn lacks_key(&self) -> bool {
+        self.config.lacks_key
+    }
+
+    /// Returns whether the backups use a generated key that is still in the data directory. Recipients end this too,
+    /// because an operator cannot delete a file in a pod.
+    pub(super) fn exposes_key(&self) -> bool {
+        self.config.generates_key && generated_key::has_private_key(&self.data_dir)
     }
 
     /// Returns the newest backup. After encryption was turned on or off, the earlier backups do not count.
     pub(super) fn newest(&self, now: Timestamp) -> anyhow::Result<Option<BackupFile>> {
-        let is_encrypted = self.config.recipients.is_some();
+        let is_encrypted = self.config.recipients.is_some() || self.config.generates_key;
         let counts = |file: &BackupFile| {
             file.is_finished && file.is_encrypted == is_encrypted && file.at <= now.plus(CLOCK_TOLERANCE)
         };
@@ -79,12 +94,15 @@ impl BackupDirectory {
         );
         files.iter().filter(|file| !file.is_finished).try_for_each(delete)?;
         self.check_space(files.iter().rfind(|file| file.is_finished).map_or(0, |file| file.bytes))?;
+        // The key comes first, because `FIRST_BACKUP` without it would stand for unencrypted backups.
+        let generated = self.config.generates_key.then(|| generated_key::recipients(&self.data_dir)).transpose()?;
         self.first_backup(at)?;
         let time = OffsetDateTime::from_unix_timestamp(at.as_secs().try_into()?)?.format(TIME)?;
-        let is_encrypted = self.config.recipients.is_some();
+        let recipients = generated.as_ref().or(self.config.recipients.as_ref());
+        let is_encrypted = recipients.is_some();
         let extension = if is_encrypted { ENCRYPTED } else { CLEAR };
         let path = self.config.directory.join(format!("{}{time}{extension}", self.prefix));
-        let mut file = Unfinished::create(&path, self.config.recipients.as_ref())?;
+        let mut file = Unfinished::create(&path, recipients)?;
         saved.write(&mut file).with_context(|| format!("cannot write {}", path.display()))?;
         file.keep()?;
         let bytes = fs::metadata(&path).with_context(|| format!("cannot read {}", path.display()))?.len();
@@ -183,13 +201,19 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::snapshot_file::Recipients;
     use crate::snapshot_file::tests::{RECIPIENT, saved};
+    use crate::snapshot_file::{self, Identities, Recipients};
 
     fn backups(directory: &Path, data_dir: &Path, recipients: &[String]) -> BackupDirectory {
         let (directory, recipients) = (directory.to_owned(), Recipients::parse(recipients).unwrap());
-        let config =
-            BackupConfig { directory, interval: Duration::from_secs(1), keep: 2, recipients, lacks_key: false };
+        let config = BackupConfig {
+            directory,
+            interval: Duration::from_secs(1),
+            keep: 2,
+            recipients,
+            lacks_key: false,
+            generates_key: false,
+        };
         BackupDirectory::new(config, &"prod".parse().unwrap(), NodeId::new(1), data_dir.to_owned(), 0)
     }
 
@@ -318,5 +342,30 @@ mod tests {
         fs::remove_dir(&mount).and_then(|()| std::os::unix::fs::symlink(share.path(), &mount)).unwrap();
         write(&mount.join("backups"), 3).unwrap();
         write(&local.path().join("another directory"), 4).unwrap();
+    }
+
+    #[test]
+    fn generated_key_opens_all_backups_also_after_it_and_the_directory_have_moved() {
+        let (data, safe) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let mut backups = backups(&data.path().join("backups"), data.path(), &[]);
+        backups.config.generates_key = true;
+        let first = backups.write(&saved(), Timestamp::from_secs(10)).unwrap();
+        fs::rename(data.path().join("backup.key"), safe.path().join("key")).unwrap();
+        let second = backups.write(&saved(), Timestamp::from_secs(20)).unwrap();
+        assert_eq!(backups.newest(Timestamp::from_secs(20)).unwrap().as_ref(), Some(&second));
+        let only_directory = BackupConfig {
+            directory: safe.path().join("share"),
+            lacks_key: true,
+            generates_key: false,
+            ..backups.config
+        };
+        let moved =
+            BackupDirectory::new(only_directory, &"prod".parse().unwrap(), NodeId::new(1), data.path().into(), 0);
+        let third = moved.write(&saved(), Timestamp::from_secs(30)).unwrap();
+        let key = Identities::read(&safe.path().join("key")).unwrap();
+        for file in [first, second, third] {
+            let read = |key| snapshot_file::read(fs::File::open(&file.path).unwrap(), key);
+            assert!(read(None).is_err() && read(Some(&key)).is_ok());
+        }
     }
 }

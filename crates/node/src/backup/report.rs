@@ -22,11 +22,16 @@ pub(super) async fn run(
     loop {
         let current = progress.borrow_and_update().clone();
         let status = |known: Option<&BackupStatus>, level| {
-            let earlier = known.map(|known| Progress { newest: known.newest, failure: known.failure.clone() });
-            let Progress { newest, failure } = current.or(earlier).unwrap_or_default();
+            let earlier = known.map(|known| Progress {
+                newest: known.newest,
+                failure: known.failure.clone(),
+                exposes_key: known.exposes_key == Some(true),
+            });
+            let Progress { newest, failure, exposes_key } = current.or(earlier).unwrap_or_default();
             let since = known.map_or_else(|| replica.now(), |known| known.since);
-            let lacks_key = (lacks_key && newest.is_some() && level >= FeatureLevel::V0_8).then_some(true);
-            Some(BackupStatus { interval, since, newest, failure, lacks_key })
+            let flag = |is_set: bool| (is_set && newest.is_some() && level >= FeatureLevel::V0_8).then_some(true);
+            let (lacks_key, exposes_key) = (flag(lacks_key), flag(exposes_key));
+            Some(BackupStatus { interval, since, newest, failure, lacks_key, exposes_key })
         };
         if !report(&replica, status).await {
             sleep(RETRY_DELAY).await;

@@ -22,6 +22,8 @@ const CLUSTER_DELAY: Duration = Duration::from_secs(5);
 pub(super) struct Progress {
     pub(super) newest: Option<Timestamp>,
     pub(super) failure: Option<BackupFailure>,
+    /// See [`BackupDirectory::exposes_key`].
+    pub(super) exposes_key: bool,
 }
 
 pub(super) struct Schedule {
@@ -62,6 +64,7 @@ impl Schedule {
                     self.interval
                 }
             };
+            self.progress.exposes_key = self.on_disk(|directory| Ok(directory.exposes_key())).await.unwrap_or(false);
             published.send_replace(Some(self.progress.clone()));
             sleep(delay.min(CHECK_INTERVAL)).await;
         }

@@ -16,7 +16,7 @@ const AGENT: &str = include_str!("../../../../deploy/agent-ossec.conf");
 const CHART: &str = include_str!("../../../../deploy/helm/muster/templates/nodes.yaml");
 const UNIT: &str = include_str!("../../../../deploy/packages/muster.service");
 const ROTATION: &str = include_str!("../../../../deploy/packages/muster.logrotate");
-const STREAMS: &str = include_str!("../../../../docs/operations/streams.md");
+const AUDIT: &str = include_str!("../../../../docs/operations/audit.md");
 
 /// Returns the only code block of this kind in a text.
 fn block<'a>(text: &'a str, kind: &str) -> &'a str {
@@ -70,7 +70,7 @@ fn systemd_retries_every_failure_except_a_removal() {
 
 #[test]
 fn packaged_stream_file_is_writable_and_rotated() {
-    let example: toml::Table = block(STREAMS, "toml").parse().unwrap();
+    let example: toml::Table = block(AUDIT, "toml").parse().unwrap();
     let path = Path::new(example["stream"]["audit"].as_str().unwrap());
     let option = |name: &str| UNIT.split_once(&format!("\n{name}=")).unwrap().1.lines().next().unwrap();
     assert_eq!(path.parent(), Some(&*Path::new("/var/log").join(option("LogsDirectory"))));
@@ -142,8 +142,34 @@ fn replacement_of_a_lost_volume_discards_its_events() {
     for (text, command) in [
         (include_str!("../container/admin.rs"), r#""cluster", "remove""#),
         (include_str!("../container/pod.rs"), r#""cluster", "replace""#),
+        (MANUAL_SETUP, "muster cluster replace"),
     ] {
         let line = text.lines().find(|line| line.contains(command)).unwrap();
         assert!(line.contains("--discard-events"), "{line}");
     }
+}
+
+#[test]
+fn purge_keeps_backups_and_their_keys() {
+    // With relative paths, the script reaches only the temporary directory.
+    let script = include_str!("../../../../deploy/packages/purge.sh").replace("/etc/", "etc/").replace("/var/", "var/");
+    assert!(![" /", "'/", "\"/"].iter().any(|start| script.contains(start)), "{script}");
+    let root = tempfile::tempdir().unwrap();
+    let files = [
+        ("etc/muster/backup.key", true),
+        ("etc/muster/backup-2027-01-01T000000Z.key", true),
+        ("etc/muster/node.key", false),
+        ("var/lib/muster/backup.key", true),
+        ("var/lib/muster/backups/one.snapshot.age", true),
+        ("var/lib/muster/raft/log", false),
+        ("var/lib/muster-backups/one.snapshot.age", true),
+        ("var/log/muster/audit.json", false),
+    ];
+    for (name, _) in files {
+        let path = root.path().join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).and_then(|()| std::fs::write(&path, "")).unwrap();
+    }
+    assert!(std::process::Command::new("sh").args(["-ec", &script]).current_dir(&root).status().unwrap().success());
+    assert_eq!(files.map(|(name, _)| (name, root.path().join(name).exists())), files);
+    assert!(!root.path().join("var/log/muster").exists());
 }

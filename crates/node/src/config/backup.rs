@@ -6,15 +6,14 @@ use std::time::Duration;
 use muster_net::settings::{DurationValue, InvalidSetting, at_least};
 use muster_net::{section, setting};
 
-use super::error::missing;
 use crate::snapshot_file::Recipients;
 
 /// The names of the files have whole seconds.
 const SHORTEST_INTERVAL: Duration = Duration::from_secs(1);
 
 section! {
-    #[derive(PartialEq)]
     pub(super) struct BackupSection {
+        enabled: bool = true;
         #[sharing = Presence]
         directory: Option<PathBuf> = None;
         interval: Duration = Duration::from_secs(6 * 3_600);
@@ -28,13 +27,9 @@ setting!(from BackupSection => Option<BackupConfig>);
 
 impl BackupSection {
     fn convert(self) -> Result<Option<BackupConfig>, InvalidSetting> {
-        if self == Self::default() {
-            return Ok(None);
-        }
-        let Self { directory, interval, keep, recipients, unencrypted } = self;
-        let directory = directory.ok_or_else(|| missing("backup.directory", "the other keys of [backup]"))?;
+        let Self { enabled, directory, interval, keep, recipients, unencrypted } = self;
         if interval < SHORTEST_INTERVAL {
-            let rule = "must be at least 1s; to turn backups off, remove [backup]";
+            let rule = "must be at least 1s; to turn backups off, set backup.enabled = false";
             return Err(InvalidSetting::new("backup.interval", DurationValue(interval), rule));
         }
         let recipients =
@@ -46,22 +41,38 @@ impl BackupSection {
                 "must not be set together with backup.recipients",
             ));
         }
-        let lacks_key = recipients.is_none() && !unencrypted;
-        Ok(Some(BackupConfig { directory, interval, keep, recipients, lacks_key }))
+        let needs_key = recipients.is_none() && !unencrypted;
+        let (lacks_key, generates_key) = (needs_key && directory.is_some(), needs_key && directory.is_none());
+        let directory = directory.unwrap_or_default();
+        Ok(enabled.then_some(BackupConfig { directory, interval, keep, recipients, lacks_key, generates_key }))
     }
 }
 
 /// Schedule, place and encryption of the backups of a node.
 #[derive(Clone, Debug)]
 pub(crate) struct BackupConfig {
+    /// Without the key, it is empty until [`Config::place_backups`](super::Config::place_backups) sets the default.
     pub(crate) directory: PathBuf,
     pub(crate) interval: Duration,
     /// Number of backups of this node that stay in the directory.
     pub(crate) keep: usize,
-    /// `None`: the backups are not encrypted.
+    /// `None`: the backups are not encrypted, unless the node generates a key.
     pub(crate) recipients: Option<Recipients>,
-    /// Whether there are no recipients, although the operator has not chosen unencrypted backups.
+    /// Whether the operator has named a directory, but has chosen neither recipients nor unencrypted backups.
     pub(crate) lacks_key: bool,
+    /// Whether the operator has chosen none of these, so that the node generates a key.
+    pub(crate) generates_key: bool,
+}
+
+impl super::Config {
+    /// Puts backups without a directory into the data directory. A development cluster needs none.
+    pub(super) fn place_backups(&mut self) {
+        let is_trial = self.is_in_dev_cluster();
+        self.backup.take_if(|backup| is_trial && backup.generates_key);
+        if let Some(backup) = self.backup.as_mut().filter(|backup| backup.directory.as_os_str().is_empty()) {
+            backup.directory = self.node.data_dir.join(super::host_files::DEFAULT_BACKUPS);
+        }
+    }
 }
 
 #[cfg(test)]

@@ -22,6 +22,9 @@ pub(crate) const AGENT_AUTHORITY: &str = "agents-ca.pem";
 
 /// The private key of the backups, until the operator moves it off the host.
 pub(crate) const BACKUP_KEY: &str = "backup.key";
+/// In the data directory: the public part of a key that the node has generated, and the default folder of the backups.
+pub(crate) const BACKUP_PUBLIC_KEY: &str = "backup.pub";
+pub(crate) const DEFAULT_BACKUPS: &str = "backups";
 
 /// Returns the journal, if this is the configuration of a service that `muster host` has set up.
 pub(crate) fn journal_of(config: &Path) -> Option<PathBuf> {

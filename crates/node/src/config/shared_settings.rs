@@ -21,7 +21,8 @@ const SCRIPTS_LIMIT: usize = 2 << 20;
 
 /// Returns the names that `node.own_settings` accepts.
 pub(crate) fn section_names() -> Vec<String> {
-    SharedSection::ALL.map(SharedSection::part).into_iter().chain(node_sections::names()).collect()
+    let of_manager = SharedSection::ALL.map(SharedSection::part).into_iter();
+    of_manager.chain([SettingsDigest::INTERNAL_OPTIONS.to_owned()]).chain(node_sections::names()).collect()
 }
 
 /// Returns the sections of `ossec.conf` that are not this host's own.
@@ -29,8 +30,13 @@ pub(crate) fn manager_sections(config: &Config) -> impl Iterator<Item = SharedSe
     SharedSection::ALL.into_iter().filter(|section| !config.node.own_settings.contains(&section.part()))
 }
 
-/// Returns the digests of a host. `conf` is the `ossec.conf` that its manager uses.
-pub(crate) fn digests(config: &Config, sections: &NodeSections, conf: Option<&OssecConf>) -> Vec<SettingsDigest> {
+/// Returns the digests of a host. Its manager uses `conf` as its `ossec.conf`, and these internal `options`.
+pub(crate) fn digests(
+    config: &Config,
+    sections: &NodeSections,
+    conf: Option<&OssecConf>,
+    options: Option<&str>,
+) -> Vec<SettingsDigest> {
     let mut parts = Vec::new();
     if let Some((home, conf)) = config.manager.as_ref().zip(conf) {
         parts.extend(SharedSection::ALL.map(|section| (section.part(), conf.canonical(section))));
@@ -44,6 +50,8 @@ pub(crate) fn digests(config: &Config, sections: &NodeSections, conf: Option<&Os
         }
         parts.extend(manager_version(home).ok().map(|version| (SettingsDigest::MANAGER_VERSION.to_owned(), version)));
     }
+    // This is a part of its own, because only parts that both nodes report are compared, and older nodes lack it.
+    parts.extend(options.map(|options| (SettingsDigest::INTERNAL_OPTIONS.to_owned(), options.to_owned())));
     parts.extend(sections.canonical());
     let short = |text: &str| digest(&SHA256, text.as_bytes()).as_ref().first_chunk().copied().map(u64::from_be_bytes);
     let of_part = |(part, text): &(String, String)| {

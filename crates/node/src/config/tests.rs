@@ -269,7 +269,7 @@ fn a_value_out_of_range_is_named() {
         ("[notify.mail]\nserver = \"a:25\"\nfrom = \"a\"\nto = []", "notify.mail.from = \"a\""),
         (
             "[notify.mail]\nserver = \"a:25\"\nfrom = \"a@b\"\nto = [\"a@b\"]\nkinds = [\"x\"]",
-            "notify.mail.kinds = \"x\": expected one of restored_node, lost_node, ",
+            "notify.mail.kinds = \"x\": expected one of no_quorum, restored_node, ",
         ),
         (
             "[notify]\ndisk_space = \"512MiB\"\n[notify.mail]\nserver = \"a:25\"\nfrom = \"a@b\"\nto = [\"a@b\"]",

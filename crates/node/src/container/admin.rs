@@ -19,6 +19,7 @@ use super::layout::muster;
 use super::pod::Pod;
 use super::project::{ADMIN, Project};
 use super::secrets::{BACKUP_KEY, PASSWORD, SERVER_CERTIFICATE, host_name};
+use crate::backup::generated_key;
 use crate::config::Config;
 use crate::failure::{Exit, Failure, without_prefix};
 use crate::restore::{Backup, RestoreOptions, new_cluster_id, newest_backup, require_stopped};
@@ -37,7 +38,7 @@ const START_WITHIN: Duration = Duration::from_secs(60);
 pub(crate) enum ProjectCommand {
     /// Creates missing certificates, passwords and settings, and gives them to the nodes. Existing files stay.
     Setup(Project),
-    /// Saves an encrypted backup beside those of the nodes. It stays until you delete it.
+    /// Saves a backup beside those of the nodes, and encrypts it as they do. It stays until you delete it.
     Backup(Project),
     /// Restores a backup into the volumes of the stopped nodes, or of a waiting pod. The previous data stays in the volumes.
     Restore(Box<RestoreArgs>),
@@ -145,7 +146,8 @@ fn setup(project: &Project) -> anyhow::Result<()> {
 async fn backup(project: &Project) -> anyhow::Result<()> {
     require_originals(project)?;
     let secrets = project.secrets();
-    let (file, words) = backup_words(&secrets.config(1), &project.backups(), secrets.cluster()?.as_str())?;
+    let (file, words) =
+        backup_words(&secrets.config(1), &project.data_dir(1), &project.backups(), secrets.cluster()?.as_str())?;
     log_in(project).await;
     call(&words).await?;
     give(&file, &project.node_user)?;
@@ -153,15 +155,29 @@ async fn backup(project: &Project) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns a new file in `directory`, and the command that saves a backup to it for the recipients in a muster.toml.
-pub(super) fn backup_words(config: &Path, directory: &Path, cluster: &str) -> anyhow::Result<(PathBuf, Vec<String>)> {
-    let recipients = Settings::read(config)?.recipients();
-    ensure!(!recipients.is_empty(), "the node's muster.toml has no backup.recipients");
+/// Returns a new file in `directory`, and the command that saves a backup to it as a muster.toml prescribes.
+pub(super) fn backup_words(
+    config: &Path,
+    data_dir: &Path,
+    directory: &Path,
+    cluster: &str,
+) -> anyhow::Result<(PathBuf, Vec<String>)> {
+    let settings = Settings::read(config)?;
+    let (end, options): (_, Vec<String>) = if settings.allows_plain_backups() {
+        ("snapshot", vec!["--unencrypted".to_owned()])
+    } else {
+        let mut keys = settings.recipients();
+        if keys.is_empty() {
+            keys.extend(generated_key::public_key(data_dir)?.map(|key| key.text));
+        }
+        ("snapshot.age", keys.iter().map(|key| format!("--recipient={key}")).collect())
+    };
+    ensure!(!options.is_empty(), "set backup.recipients in the node's muster.toml, or else backup.unencrypted = true");
     let now = OffsetDateTime::now_utc()
         .format(time::macros::format_description!("[year][month][day]T[hour][minute][second]Z"))?;
-    let file = directory.join(format!("{cluster}-manual-{now}.snapshot.age"));
+    let file = directory.join(format!("{cluster}-manual-{now}.{end}"));
     let mut words = vec!["snapshot".to_owned(), "save".to_owned(), file.display().to_string()];
-    words.extend(recipients.iter().map(|recipient| format!("--recipient={recipient}")));
+    words.extend(options);
     Ok((file, words))
 }
 
@@ -178,7 +194,7 @@ async fn restore(RestoreArgs { file, options, project }: &RestoreArgs) -> anyhow
         "the backup is encrypted: copy its key to {}",
         project.show(BACKUP_KEY)
     );
-    let backup = Backup::read(&file, &options).map_err(anyhow::Error::msg)?;
+    let backup = Backup::read(&file, &options).map_err(|failure| anyhow!(project.show_text(&failure.to_string())))?;
 
     let has_lost_secrets = !secrets.exist();
     if let Some(recipient) = options.identity.public_key()? {
@@ -198,11 +214,11 @@ async fn restore(RestoreArgs { file, options, project }: &RestoreArgs) -> anyhow
         todo.push(format!("Copy secrets/node-N to each other machine, and run there: {}", rejoin_commands("node-N")));
     }
     if has_lost_secrets {
-        todo.push(format!("Give clients the new {}.", project.show(secrets.path(SERVER_CERTIFICATE))));
+        todo.push(format!("Give clients the new {}.", secrets.path(SERVER_CERTIFICATE).display()));
     }
-    todo.push(format!("Copy {} to a safe place, because it has new files.", project.show("secrets")));
+    todo.push(format!("Copy {} to a safe place, because it has new files.", project.state.join("secrets").display()));
     report.todo.splice(..0, todo);
-    print!("{report}");
+    print!("{}", project.show_text(&report.to_string()));
     Ok(())
 }
 
@@ -326,4 +342,28 @@ async fn call(words: &[impl AsRef<str>]) -> anyhow::Result<()> {
     let words: Vec<&str> = words.iter().map(AsRef::as_ref).collect();
     ensure!(muster().args(&words).status().await?.success(), "`muster {}` has failed", words[..2].join(" "));
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::container::file_tree::write;
+
+    #[test]
+    fn backup_is_plain_only_if_the_settings_allow_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let config = directory.path().join("muster.toml");
+        let command = |setting: &str| {
+            write(&config, format!("[backup]\n{setting}")).unwrap();
+            backup_words(&config, directory.path(), Path::new("backups"), "one").map(|(_, words)| words.join(" "))
+        };
+        assert!(command("unencrypted = true").unwrap().ends_with("Z.snapshot --unencrypted"));
+        assert!(command("recipients = ['age1a']").unwrap().ends_with("Z.snapshot.age --recipient=age1a"));
+        assert!(command("unencrypted = false").unwrap_err().to_string().contains("backup.recipients"));
+
+        let (_, generated) = crate::snapshot_file::generate_key();
+        write(&directory.path().join("backup.pub"), format!("{generated}\n")).unwrap();
+        assert!(command("").unwrap().ends_with(&format!("Z.snapshot.age --recipient={generated}")));
+        assert!(command("recipients = ['age1a']").unwrap().ends_with("Z.snapshot.age --recipient=age1a"));
+    }
 }

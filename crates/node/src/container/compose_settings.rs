@@ -73,6 +73,11 @@ impl Settings {
         list.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
     }
 
+    /// Returns `backup.unencrypted`.
+    pub(super) fn allows_plain_backups(&self) -> bool {
+        self.get("backup", "unencrypted").and_then(Item::as_bool) == Some(true)
+    }
+
     /// Returns whether the node has a section for backups.
     pub(super) fn has_backups(&self) -> bool {
         self.document.contains_key("backup")

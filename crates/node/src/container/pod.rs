@@ -46,7 +46,8 @@ impl Pod {
 
     async fn backup(&self) -> anyhow::Result<()> {
         let directory = &self.config.backup.as_ref().context("backups are off: set backup.enabled")?.directory;
-        let (file, words) = backup_words(&self.file, directory, self.config.cluster.id.as_str())?;
+        let (file, words) =
+            backup_words(&self.file, &self.config.node.data_dir, directory, self.config.cluster.id.as_str())?;
         print!("{}", self.call(&words).await?);
         println!("Saved {}", file.display());
         Ok(())

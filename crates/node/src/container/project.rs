@@ -95,6 +95,16 @@ impl Project {
         state.join(path.strip_prefix(&self.state).unwrap_or(path)).display().to_string()
     }
 
+    /// Replaces the paths of this container in a text by the places that the operator knows.
+    pub(super) fn show_text(&self, text: &str) -> String {
+        let prefix = |folder: &Path| folder.join("").display().to_string();
+        let mut text = text.replace(&prefix(&self.state), &self.show(""));
+        for (number, service) in (1..).zip(&self.services) {
+            text = text.replace(&prefix(&self.volume(number, "data")), &format!("the volume of {service}, in "));
+        }
+        text
+    }
+
     /// Returns the number of the node in a service, from 1.
     pub(super) fn number_of(&self, service: &str) -> anyhow::Result<usize> {
         let position = self.services.iter().position(|known| known == service);

@@ -53,12 +53,7 @@ impl Frontend for Login {
 /// Returns the fleet with this number of agents for the cluster.
 pub(super) fn of(layout: &Layout, agents: usize) -> DemoFleet {
     let all = |address: fn(&NodeLayout) -> SocketAddr| layout.nodes().map(|node| address(&node).to_string()).collect();
-    DemoFleet {
-        agents,
-        channels: all(|node| node.channel),
-        enrollment: all(|node| node.enrollment),
-        https: all(|node| node.https_agents),
-    }
+    DemoFleet { agents, channels: all(|node| node.channel), enrollment: all(|node| node.enrollment) }
 }
 
 /// Starts the agents of a cluster that is ready. Those that are not registered enroll first.
@@ -72,7 +67,7 @@ pub(super) async fn start(fleet: &DemoFleet, layout: &Layout) -> anyhow::Result<
     create_groups(&mut client).await?;
     // A refused enrollment may still be committed. The name is then taken, and only the cluster has the key.
     let identities = with_retries(async || {
-        let registered = client.text(ExportClientKeys::request()).await?;
+        let registered = registered_keys(&mut client).await?;
         fleet.enroll(&known_identities(&registered, &saved)).await
     })
     .await?;
@@ -81,6 +76,15 @@ pub(super) async fn start(fleet: &DemoFleet, layout: &Layout) -> anyhow::Result<
     let fleet = fleet.launch(identities);
     eprintln!("waiting for the agents to connect and load their group files");
     Ok(StartedFleet { has_settled: settles(&fleet, &mut client).await, fleet })
+}
+
+/// Returns the `client.keys` of the cluster. An export appears among the recent changes, so a new cluster is not asked.
+async fn registered_keys(client: &mut Client<Login>) -> anyhow::Result<String> {
+    let any_agent = ListAgents::request().with_parameter("q", "id!=000").with_parameter("limit", 1);
+    if client.send(any_agent).await?.data.total_affected_items == 0 {
+        return Ok(String::new());
+    }
+    client.text(ExportClientKeys::request()).await
 }
 
 async fn settles(fleet: &Fleet, client: &mut Client<Login>) -> bool {

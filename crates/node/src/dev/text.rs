@@ -69,12 +69,10 @@ fn last_line(log: &Path) -> Option<String> {
 
 fn greeting(layout: &Layout, fleet: Option<&Fleet>) -> String {
     let nodes: Vec<_> = layout.nodes().collect();
-    let mut text = String::from(
-        "\n  NODE  API                      AGENTS           ENROLLMENT       5.x AGENTS (experimental)\n",
-    );
+    let mut text = String::from("\n  NODE  API                      AGENTS           ENROLLMENT\n");
     for node in &nodes {
-        let [api, channel, enrollment, https] = [node.api, node.channel, node.enrollment, node.https_agents];
-        text += &format!("  {:<5} https://{api:<16} {channel:<16} {enrollment:<16} {https}\n", node.number);
+        let [api, channel, enrollment] = [node.api, node.channel, node.enrollment];
+        text += &format!("  {:<5} https://{api:<16} {channel:<16} {enrollment}\n", node.number);
     }
     let join = |address: fn(&super::layout::NodeLayout) -> std::net::SocketAddr| {
         nodes.iter().map(|node| address(node).to_string()).collect::<Vec<_>>().join(",")
@@ -99,7 +97,7 @@ fn greeting(layout: &Layout, fleet: Option<&Fleet>) -> String {
         "\n  web console https://{first}/ (accept the browser's warning about the self-signed certificate)\n  \
          user wazuh, password in {password}, certificate {certificate}, logs {logs}\n\
          \nTry, in another terminal:\n\
-         \n  {program} login {first} {second} {last} --ca {certificate} --password-file {password}\n  \
+         \n  {program} login {first} --ca {certificate} --password-file {password}\n  \
          {program} {add_agents}\n  \
          {program} agents list\n  \
          {program} agents restart --all\n  \
@@ -143,7 +141,7 @@ mod tests {
             "127.0.0.1:1534",
             ".muster/password",
             "security/user/authenticate?raw=true",
-            " login 127.0.0.1:55000 127.0.0.1:55010 127.0.0.1:55020 --ca .muster/server.pem ",
+            " login 127.0.0.1:55000 --ca .muster/server.pem ",
             "simulate --agents 100 &\n",
             " drill ",
             "-X PUT \"https://127.0.0.1:55020/agents/restart",

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, ensure};
-use muster_control::Control;
+use muster_control::{Control, GroupName};
 use muster_manager::Home;
 use muster_manager::setup::Account;
 use muster_manager::setup::safe_fs::{self, entries};
@@ -33,7 +33,7 @@ pub(super) fn check_complete(export: &Path, home: &Home) -> anyhow::Result<()> {
     for folder in entries(&home.groups_dir())?.iter().filter(|folder| folder.join(".muster").exists()) {
         let name = folder.file_name().unwrap_or_default();
         ensure!(
-            export.join(name).is_dir(),
+            export.join(name).is_dir() || name == GroupName::waiting_group().as_str(),
             "the export lacks the group {}; log in as an administrator",
             name.display()
         );

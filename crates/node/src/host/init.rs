@@ -1,4 +1,7 @@
 //! `muster host init`: creates a cluster of one node, with the data of the manager on its host.
+//!
+//! The checks, including a complete trial import, run before the prompt. The command creates the cluster while Wazuh
+//! still runs, and stops the manager only for the import and the setup.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -1,4 +1,7 @@
 //! `muster host join`: adds this host to the cluster that a join token names.
+//!
+//! While Wazuh still runs, the host gets its certificate, joins as a learner and catches up. The manager stops only for
+//! its setup and for the shared settings. The node asks for a vote last, once both services have passed their checks.
 
 use std::io::IsTerminal as _;
 use std::path::PathBuf;

@@ -96,7 +96,7 @@ pub(super) async fn plan_manager(
     let changed =
         plan.files.iter().find(|file| file.before.as_deref() == Some(conf.bytes())).and_then(|it| it.after.clone());
     let conf = changed.map_or_else(|| Ok(conf.clone()), |content| OssecConf::parse(home, content))?;
-    for finding in indexer::check(home, &conf).await.into_iter().filter(|finding| !finding.ok || !finding.checked) {
+    for finding in indexer::check(home, &conf).await.into_iter().filter(|finding| finding.ok != Some(true)) {
         let result = if finding.checked { "fails" } else { "is not checked" };
         draft.notes.push(format!("{} {result}: {}", finding.check, finding.detail));
     }
@@ -109,7 +109,7 @@ pub(super) async fn plan_manager(
 /// Returns a line for each indexer connection that does not work.
 pub(super) async fn indexer_faults(home: &Home) -> Vec<String> {
     let Ok(conf) = OssecConf::read(home) else { return Vec::new() };
-    let failed = indexer::check(home, &conf).await.into_iter().filter(|finding| !finding.ok);
+    let failed = indexer::check(home, &conf).await.into_iter().filter(|finding| finding.has_failed());
     failed
         .map(|finding| format!("{}: {}; {}", finding.check, finding.detail, finding.fix.unwrap_or_default()))
         .collect()

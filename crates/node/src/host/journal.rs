@@ -11,16 +11,18 @@ use muster_manager::setup::{OssecConf, safe_fs};
 use serde::{Deserialize, Serialize};
 
 use super::floating::own_addresses::OwnAddresses;
-use super::machine::{self, MANAGER, Machine, NODE};
+use super::machine::{self, CONFIG, MANAGER, Machine, NODE};
 use super::state::{Origin, Stage, State};
 use super::wazuh_role::NewMaster;
+use crate::config::host_files::{BACKUP_KEY, BACKUP_PUBLIC_KEY, DEFAULT_BACKUPS};
 use crate::manager::settings_copy::AcceptedScripts;
+use crate::manager::steps;
 use crate::new_passwords::PASSWORDS;
 
 pub(super) const FILE: &str = crate::config::host_files::JOURNAL;
 
 /// Entries of the data directory that a node takes over from the node that it replaces.
-const INHERITED: [&str; 3] = ["spool", "tls", PASSWORDS];
+const INHERITED: [&str; 6] = ["spool", "tls", PASSWORDS, DEFAULT_BACKUPS, BACKUP_KEY, BACKUP_PUBLIC_KEY];
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Journal {
@@ -163,6 +165,13 @@ impl Journal {
     /// Returns whether `ossec.conf` leaves the agents to muster. Until then, Wazuh may start and enroll further ones.
     pub(super) fn is_manager_set_up(&self) -> anyhow::Result<bool> {
         self.home().map_or(Ok(false), |home| Ok(!OssecConf::read(&home)?.serves_agents()))
+    }
+
+    /// Returns whether the host has a manager that will be no Wazuh worker.
+    pub(super) fn becomes_master(&self, machine: &Machine, force: bool) -> anyhow::Result<bool> {
+        let Some(home) = self.home() else { return Ok(false) };
+        let (conf, _) = steps::preview_undo(&machine.file(CONFIG), &home, force, steps::Undo::Leave)?;
+        Ok(!conf.is_worker() || self.new_master.as_ref().is_some_and(|master| master.is_this_host))
     }
 
     /// Adds the state of the host to an error, and the ways forward and back.

@@ -1,4 +1,7 @@
 //! `muster host leave`: removes the node from its cluster, and lets the manager serve agents again.
+//!
+//! A temporary node takes the place of the service, and exports the group files. The command then undoes the manager's
+//! setup, and starts the manager. It removes the node only after that, so muster can run again if Wazuh does not start.
 
 use std::path::Path;
 
@@ -120,7 +123,7 @@ async fn decide(args: &LeaveArgs, machine: &Machine, journal: &mut Journal) -> a
     };
     let state = with_current_manager(journal.state, observe(journal)?).leaving(membership, args.local, args.no_start);
     let has_addresses = !config.floating.addresses.is_empty() && !config.node.witness;
-    let state = if has_addresses && becomes_master(args, machine, journal)? { state.with_master() } else { state };
+    let state = if has_addresses && journal.becomes_master(machine, args.force)? { state.with_master() } else { state };
     own_addresses::check_no_ssh(&config.floating.addresses)?;
     let archive = journal.archive(machine);
     args.output.note(&plan(args, machine, journal, state, &config, cluster.as_ref(), &archive)?)?;
@@ -133,13 +136,6 @@ async fn decide(args: &LeaveArgs, machine: &Machine, journal: &mut Journal) -> a
         wait_for("the manager", START_TIMEOUT, has_no_backlog).await.context("nothing was changed")?;
     }
     Ok((state, cluster.map(|cluster| cluster.login)))
-}
-
-/// Returns whether the host has a manager that will be no Wazuh worker.
-fn becomes_master(args: &LeaveArgs, machine: &Machine, journal: &Journal) -> anyhow::Result<bool> {
-    let Some(home) = journal.home() else { return Ok(false) };
-    let (conf, _) = steps::preview_undo(&machine.file(CONFIG), &home, args.force, steps::Undo::Leave)?;
-    Ok(!conf.is_worker() || journal.new_master.as_ref().is_some_and(|master| master.is_this_host))
 }
 
 /// Returns whether the node has ended because its cluster removed it.
@@ -226,7 +222,9 @@ fn plan(
     } else if cluster.is_some() {
         notes.push("this is the last node, so the cluster ends".to_owned());
     } else if has_served || journal.token.is_some() {
-        notes.push(format!("if the cluster still lists this node, run `muster cluster remove --node {id}` there"));
+        notes.push(format!(
+            "if the cluster still lists this node, run `muster cluster remove --node {id} --discard-events` there"
+        ));
         notes.push("to join again, this host needs a new token".to_owned());
     }
     steps.push("Stop and disable muster.".to_owned());
@@ -303,8 +301,8 @@ fn check_role(
         Some(_) => address::lost_bind_address(conf),
     };
     ensure!(
-        journal.new_master.is_none() || conf.cluster_name().is_some(),
-        "--master is only for a manager that belonged to a Wazuh cluster"
+        journal.new_master.as_ref().is_none_or(|master| master.is_this_host) || conf.cluster_name().is_some(),
+        "this manager did not belong to a Wazuh cluster, so --master can only be its own node.address"
     );
     let role = WazuhRole {
         was_worker: conf.is_worker(),
@@ -314,7 +312,15 @@ fn check_role(
         outdated_address,
         new_master: journal.new_master.as_ref(),
     };
-    role.check()
+    let note = role.check()?;
+    // Without the cluster, the master cannot be asked. The rollback of a `join` takes the cluster's agents back.
+    let has_joined = role.is_master_node_1 && !journal.state.is_unfinished();
+    ensure!(
+        others.is_some() || !has_joined || role.was_worker || role.new_master.is_some(),
+        "this manager was never a Wazuh worker, and would start as a second master; add --no-start, or --master with its \
+         own node.address if no other host becomes the master"
+    );
+    Ok(note)
 }
 
 async fn check_no_backlog(config: &Config) -> anyhow::Result<()> {

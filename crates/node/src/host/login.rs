@@ -67,7 +67,7 @@ impl LoginArgs {
         let known = self.given()?.or_else(|| self.stored(config?).into_iter().find(is_valid));
         let credentials = known.map_or_else(|| self.ask(), Ok)?;
         ensure!(is_valid(&credentials), "wrong password for {}, or no such user", credentials.user);
-        Ok(Credentials { token: None, ..credentials })
+        Ok(Credentials { saved: None, ..credentials })
     }
 
     fn user(&self) -> &str {
@@ -92,9 +92,9 @@ impl LoginArgs {
             is_same_cluster && self.user.as_ref().is_none_or(|user| *user == login.user)
         };
         let saved = SavedLogin::all().find(is_usable).map(|login| Credentials {
-            password: login.password_file.and_then(|path| read_password(&path, &login.user).ok()),
-            token: Some(Secret::new(login.token)),
-            user: login.user,
+            password: login.password_file.as_ref().and_then(|path| read_password(path, &login.user).ok()),
+            user: login.user.clone(),
+            saved: Some(login),
         });
         generated.map(|password| Credentials::new(self.user(), password)).into_iter().chain(saved).collect()
     }
@@ -133,13 +133,13 @@ fn read_password(path: &Path, user: &str) -> anyhow::Result<Secret> {
 pub(super) struct Credentials {
     user: String,
     password: Option<Secret>,
-    /// Token of a stored login.
-    token: Option<Secret>,
+    /// Stored login, which receives each new token: with single sign-on, a renewal ends the previous token's refresh token.
+    saved: Option<SavedLogin>,
 }
 
 impl Credentials {
     fn new(user: &str, password: Secret) -> Self {
-        Self { user: user.to_owned(), password: Some(password), token: None }
+        Self { user: user.to_owned(), password: Some(password), saved: None }
     }
 }
 
@@ -153,7 +153,18 @@ impl Frontend for Credentials {
     }
 
     fn token_changed(&mut self, token: &str) {
-        self.token = self.token.as_ref().map(|_| token.into());
+        if let Some(saved) = &mut self.saved {
+            saved.save_token(token);
+            token.clone_into(&mut saved.token);
+        }
+    }
+
+    fn renewal_lock(&self) -> Option<std::fs::File> {
+        self.saved.as_ref()?.lock_file()
+    }
+
+    fn stored_token(&self) -> Option<String> {
+        self.saved.as_ref()?.stored_token()
     }
 }
 
@@ -173,10 +184,10 @@ impl Login {
     pub(super) async fn new(config: &Config, credentials: Credentials) -> anyhow::Result<Self> {
         let (ca, url) = (api_certificate_file(config), format!("https://{}", on_this_machine(config.api.listen[0])));
         let verifier = ServerVerifier::pinned(Authorities::from_pem(&api_certificate(config)?)?);
-        let token = credentials.token.clone();
+        let token = credentials.saved.as_ref().map(|saved| saved.token.clone());
         let mut client = Client::with_verifier(vec![url], verifier, ca.display().to_string(), credentials)?;
         if let Some(token) = token {
-            client = client.with_token(token.reveal().to_owned());
+            client = client.with_token(token);
         }
         client.log_in(Instant::now()).await?;
         Ok(Self { client, ca })
@@ -193,7 +204,7 @@ impl Login {
         let mut command = machine::muster()?;
         command.arg(name).arg("--api").arg(&self.client.nodes()[0]).arg("--ca").arg(&self.ca);
         match self.client.frontend().clone() {
-            Credentials { user, password: Some(password), token: None } => {
+            Credentials { user, password: Some(password), saved: None } => {
                 command.arg("--user").arg(user).env("MUSTER_PASSWORD", password.reveal())
             }
             _ => command.env("MUSTER_TOKEN", self.client.token()),

@@ -66,6 +66,8 @@ pub(super) enum Step {
     ContactCluster,
     /// Fails, because another host has joined since the plan was confirmed.
     RefuseOutdatedPlan,
+    /// Fails if the manager will assign agent ids, and another node responds. It reads the disk of the stopped node.
+    CheckOtherNodes,
     /// Reads the group files from the temporary node, or else from the disk of the stopped node.
     ExportGroups,
     /// Sends the spool to a manager that is about to stop for good.
@@ -287,8 +289,12 @@ fn leave(state: State, facts: Facts) -> Steps {
         ];
     }
     let needs_cluster = needs_cluster(state, facts);
+    // The rollback of a `join` takes the cluster's agents back.
+    let keeps_agents = facts.has_setup_record && !(state.is_rollback && facts.origin == Origin::Join);
+    let may_take_over = keeps_agents && state.may_run_manager(facts.origin);
     let stop = vec![
         (Step::StopNode, true),
+        (Step::CheckOtherNodes, state.stage == Stage::LeavingLocally && may_take_over),
         // After a reboot, a restored manager may have the port for peers.
         (Step::StopManager, needs_cluster && facts.is_manager_running && !facts.is_manager_set_up),
         (Step::ContactCluster, needs_cluster),

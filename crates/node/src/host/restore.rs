@@ -19,7 +19,7 @@ use super::runner::first_node;
 use super::runner::{Options, Runner};
 use super::state::{Request, Stage, Start};
 use crate::certs::{Authority, with_port};
-use crate::config::host_files::{AUTHORITY, AUTHORITY_KEY};
+use crate::config::host_files::{AUTHORITY, AUTHORITY_KEY, DEFAULT_BACKUPS};
 use crate::failure::{Exit, Failure};
 use crate::restore::{Backup, RestoreOptions, description, new_cluster_id};
 
@@ -100,6 +100,10 @@ async fn restore(args: &RestoreArgs, mut backup: Backup) -> anyhow::Result<()> {
     if !journal.keeps_authority {
         todo.insert(0, format!("Give the new {} to all clients.", machine.file(AUTHORITY).display()));
     }
+    if args.ca_key.is_some() {
+        let key = machine.file(AUTHORITY_KEY);
+        todo.push(format!("Once all hosts have joined, take the CA key off this host, including {}.", key.display()));
+    }
     if *hosts > 1 {
         todo.insert(
             0,
@@ -157,7 +161,8 @@ fn plan_replacement(
     cluster: &ClusterId,
 ) -> anyhow::Result<(Journal, String)> {
     let config = machine.config()?;
-    let is_moved = args.file.canonicalize().is_ok_and(|file| file.starts_with(&config.node.data_dir));
+    let (data_dir, file) = (&config.node.data_dir, args.file.canonicalize().unwrap_or_default());
+    let is_moved = file.starts_with(data_dir) && !file.starts_with(data_dir.join(DEFAULT_BACKUPS));
     ensure!(
         !is_moved,
         "the backup is in the data directory, which the restore moves away; copy the file elsewhere first"
@@ -166,7 +171,7 @@ fn plan_replacement(
     let keeps_authority = authority.is_some();
     let mut notes = notes(args, saved, config.manager.as_ref(), keeps_authority);
     if !keeps_authority && config.https_agents.certificate.as_ref() == Some(&config.peers.certificate) {
-        let link = "docs/operations/certificates.md#replace-the-authority";
+        let link = "docs/operations/certificates.md#replace-the-ca";
         notes.push(format!("Wazuh 5.x agents will refuse the new certificates; see {link}"));
     }
     let other = saved.cluster.as_ref().filter(|id| !id.is_empty() && *id != config.cluster.id.as_str());

@@ -153,7 +153,8 @@ impl<'a> Runner<'a> {
 
             Step::ContactCluster => Signals::listen()?.guard(self.contact_cluster()).await,
             Step::RefuseOutdatedPlan => bail!("another host has joined since you confirmed the plan"),
-            Step::ExportGroups => self.export_groups(),
+            Step::CheckOtherNodes => self.check_other_nodes().await,
+            Step::ExportGroups => self.export_groups().await,
             Step::FlushEvents | Step::DeliverEvents => Signals::listen()?.guard(self.deliver_events()).await,
             Step::RestoreGroups => self.restore_groups(),
             Step::RestoreOwnFiles => self.restore_own_files(),

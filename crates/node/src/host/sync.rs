@@ -167,5 +167,10 @@ async fn restart(machine: &Machine, files: &CopiedFiles, service: &str) -> anyho
 
 async fn daemon_faults(files: &CopiedFiles) -> BTreeSet<String> {
     let Some(home) = files.home() else { return BTreeSet::new() };
-    check::daemons(&home).await.into_iter().filter(|finding| !finding.ok).map(|finding| finding.check).collect()
+    check::daemons(&home)
+        .await
+        .into_iter()
+        .filter(|finding| finding.has_failed())
+        .map(|finding| finding.check)
+        .collect()
 }

@@ -56,6 +56,7 @@ impl<'a> TemporaryNode<'a> {
             enrollment = {{ listen = '127.0.0.1:0', password = '{:032x}' }}
             channel = {{ listen = '127.0.0.1:0', protocol = ['tcp'] }}
             events.allow_no_receiver = true
+            backup.enabled = false
             node.witness = false
             {by_role}",
             rand::random::<u128>(),

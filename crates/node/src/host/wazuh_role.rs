@@ -45,9 +45,9 @@ impl WazuhRole<'_> {
                 !(assigns_ids && self.cluster_continues),
                 "the cluster continues without this node, and this manager would assign agent ids beside it; add --no-start"
             );
-            return Ok(
-                assigns_ids.then_some("this manager will assign agent ids; if the cluster still runs, add --no-start")
-            );
+            return Ok(assigns_ids.then_some(
+                "this manager will assign agent ids, so muster must not run on a host that is down or unreachable now",
+            ));
         };
         if assigns_ids && !others.is_empty() {
             bail!(

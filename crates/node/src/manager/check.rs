@@ -41,7 +41,7 @@ pub(super) async fn run(args: &CheckArgs) -> Result<(), Failure> {
         if let Ok(conf) = OssecConf::read(&host.home) {
             findings.extend(indexer::check(&host.home, &conf).await);
         }
-        let failed: Vec<_> = findings.iter().filter(|finding| !finding.ok).collect();
+        let failed: Vec<_> = findings.iter().filter(|finding| finding.has_failed()).collect();
         print(&match args.output.format {
             Format::Table => table(&findings),
             Format::Name => failed.iter().map(|finding| format!("{}\n", finding.check)).collect(),
@@ -144,19 +144,14 @@ fn running_node(metrics: &str, reason: Option<String>) -> Vec<Finding> {
 /// Returns one line for each test, and a further one for its fix.
 fn table(findings: &[Finding]) -> String {
     let mut rows = Vec::new();
-    for Finding { check, ok, checked, detail, fix } in findings {
+    for Finding { check, ok, detail, fix, .. } in findings {
         let row = |result: &str, check: &str, text: String| [result.to_owned(), check.to_owned(), cell(&text)];
-        rows.push(row(
-            if !checked {
-                "not checked"
-            } else if *ok {
-                "ok"
-            } else {
-                "FAILED"
-            },
-            check,
-            detail.clone(),
-        ));
+        let result = match ok {
+            Some(true) => "ok",
+            Some(false) => "FAILED",
+            None => "not checked",
+        };
+        rows.push(row(result, check, detail.clone()));
         rows.extend(fix.iter().map(|fix| row("", "", format!("fix: {fix}"))));
     }
     aligned(&rows)

@@ -1,8 +1,8 @@
 //! Keeps the earlier alerts and inventory of a manager visible in the dashboard.
 //!
 //! A manager without a cluster uses its host name as the cluster name of its inventory and vulnerabilities, and in lower
-//! case in the names of their indices. Its alerts have no cluster name. Beside muster, the cluster is always enabled, so
-//! the dashboard shows only documents that have the name of that cluster.
+//! case in the names of their indices. Its alerts have no cluster name. The API reports a disabled cluster while one
+//! host has given the cluster its name. Otherwise the dashboard shows only documents that have the name of the cluster.
 
 use std::time::SystemTime;
 
@@ -45,9 +45,10 @@ pub(super) fn notes(host: &Host, conf: &OssecConf) -> Vec<String> {
                 None => format!("the cluster is named {name}; cluster.name must be the same on all hosts"),
             };
             let has_alerts = host.home.join("logs/alerts/alerts.json").exists();
+            let when = if *name == host_name() { "as soon as a second node joins" } else { "after the move" };
             let alerts = has_alerts.then(|| {
                 format!(
-                    "earlier alerts have no cluster name, so the dashboard will hide them. After the move, run this \
+                    "earlier alerts have no cluster name, so the dashboard will hide them {when}. Then run this \
                      command to add the name in the indexer; muster does not run it:\n  {}",
                     alert_update(host, conf)
                 )

@@ -198,7 +198,7 @@ mod tests {
         url
     }
 
-    async fn results(hosts: Vec<String>, authorities: &[&str]) -> Vec<(bool, bool)> {
+    async fn results(hosts: Vec<String>, authorities: &[&str]) -> Vec<(Option<bool>, bool)> {
         let indexer = Indexer { hosts, authorities: authorities.iter().map(Into::into).collect(), identity: None };
         connector(Some(indexer), true).await.iter().map(|finding| (finding.ok, finding.checked)).collect()
     }
@@ -208,7 +208,7 @@ mod tests {
         let socket = TcpSocket::new_v4().unwrap();
         socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let closed = format!("http://{}", socket.local_addr().unwrap());
-        let [passed, failed, not_checked] = [(true, true), (false, true), (true, false)];
+        let [passed, failed, not_checked] = [(Some(true), true), (Some(false), true), (None, false)];
         assert_eq!(results(vec![closed.clone(), server("200 OK").await], &[]).await, [passed]);
         assert_eq!(results(vec![server("401 Unauthorized").await], &[]).await, [passed, not_checked]);
         assert_eq!(results(vec![closed.clone(), server("503 Unavailable").await], &[]).await, [failed]);
@@ -231,7 +231,7 @@ mod tests {
         let (home, keystore) = (Home::new(folder.path().to_owned()), folder.path().join("queue/keystore"));
         let passes = async |status| {
             let indexer = Indexer { hosts: vec![server(status).await], authorities: Vec::new(), identity: None };
-            connector(Some(indexer), may_have_password(&home)).await.iter().all(|finding| finding.ok)
+            connector(Some(indexer), may_have_password(&home)).await.iter().all(|finding| !finding.has_failed())
         };
         assert!(!passes("401 Unauthorized").await);
         std::fs::create_dir_all(&keystore).unwrap();

@@ -150,7 +150,9 @@ impl PasswordChanges {
                 }
                 None => (password_generator::generate(), "a random one that is not stored"),
             };
-            plan.notes.push(format!("{user} of the manager's API has its default password, and gets {kind}"));
+            plan.notes.push(format!(
+                "in the manager's own API, which only the node uses, {user} has its default password and gets {kind}"
+            ));
             changes.push((user, hash_for_setup(password.reveal())));
         }
         Ok(Self { hashes: changes, ..Self::default() })

@@ -187,7 +187,7 @@ fn check_certificates(host: &Host, plan: &Plan) -> anyhow::Result<Option<String>
         let context = || format!("muster cannot use {name}; set {table}.certificate and {table}.key to other files");
         let pair = usable_pair(files).with_context(context)?;
         if table == "api" && !pair.missing_hosts(std::slice::from_ref(&config.node.address)).is_empty() {
-            let effect = "`muster login` will refuse this address: see docs/reference/manual-setup.md#api-certificate";
+            let effect = "`muster login` will refuse this address: see docs/reference/host-commands.md#api-certificate";
             note = Some(format!("{name} is not valid for {}, so {effect}", config.node.address));
         }
     }

@@ -113,10 +113,15 @@ fn check_responses(home: &Home) -> anyhow::Result<()> {
 
 /// A check of `muster manager check` that fails.
 #[derive(Debug, thiserror::Error)]
-#[error("the check \"{}\" fails: {}; {}", .0.check, .0.detail, .0.fix.as_deref().unwrap_or_default())]
+#[error("{}; {}", self.cause(), .0.fix.as_deref().unwrap_or_default())]
 pub(crate) struct Fault(Finding);
 
 impl Fault {
+    /// Returns what is wrong, without the advice.
+    pub(crate) fn cause(&self) -> String {
+        format!("the check \"{}\" fails: {}", self.0.check, self.0.detail)
+    }
+
     /// Returns whether the node reports this fault for one of these interfaces.
     pub(crate) fn is_in(&self, interfaces: &[Interface]) -> bool {
         interfaces.iter().any(|interface| self.0.check == super::check::interface_check(interface.as_str()))
@@ -127,7 +132,12 @@ impl Fault {
 pub(crate) async fn faults(config: &Path, home: &Home) -> anyhow::Result<Vec<Fault>> {
     let findings = super::check::findings(&Host::load(&HostArgs::new(config, home))?).await?;
     // The checks of `ossec.conf` cover the setup, and a host may leave without it.
-    Ok(findings.into_iter().filter(|it| !it.ok).map(Fault).filter(|it| !it.is_in(&[Interface::Setup])).collect())
+    Ok(findings
+        .into_iter()
+        .filter(Finding::has_failed)
+        .map(Fault)
+        .filter(|it| !it.is_in(&[Interface::Setup]))
+        .collect())
 }
 
 /// Writes `muster.toml` as a part of the setup, if there is one. Its undo would refuse an edit of the same lines.

@@ -18,7 +18,7 @@ pub(super) fn settings(host: &Host, conf: &OssecConf) -> anyhow::Result<Settings
     let is_set_up = host.config.manager.is_some() && (!conf.serves_agents() || !Record::read(&host.home)?.is_empty());
     if is_set_up || host.has_shared_settings {
         let note = "agent upgrades have no source of packages; to add one, set upgrades.repository on all hosts, see \
-                    docs/reference/manager-setup.md#agent-upgrades";
+                    docs/reference/host-commands.md#agent-upgrades";
         return Ok(Settings { list: Vec::new(), notes: vec![note.to_owned()] });
     }
     Ok(conf.upgrades())

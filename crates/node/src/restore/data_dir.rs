@@ -19,7 +19,7 @@ const DRAFT: &str = "raft.new";
 
 /// Entries that refer to the log of one cluster. The log is the last one, so that it never moves without the others.
 const OF_CLUSTER: [&str; 6] =
-    ["delayed-alerts", "lost-responses", "pending-audit-records", "pending-response-records", "streams", STATE];
+    ["lost-responses", "pending-alerts", "pending-audit-records", "pending-response-records", "streams", STATE];
 
 /// Checks that no node uses a data directory. A node holds the lock of its database also while it is paused, has no network,
 /// or runs in another container.

@@ -7,7 +7,7 @@ use std::fmt::Display;
 use std::time::{Duration, SystemTime};
 
 use muster_cli::import::{AgentGroups, read_agent_groups};
-use muster_control::{AgentId, Control, KnownAgent, Timestamp};
+use muster_control::{AgentId, Control, FeatureLevel, GroupName, KnownAgent, Timestamp};
 use muster_manager::Home;
 use muster_manager::setup::{Account, safe_fs};
 use muster_wazuh::v4::{ClientKeyLine, KeyFile};
@@ -73,6 +73,11 @@ impl ManagerAgents {
     /// is still needed, because the file may be behind too.
     pub(super) fn update(mut self, control: &mut Control, restores_removed: bool, gap: u32) -> Vec<String> {
         let (kept, mut removed) = (self.discard_older_keys(control), self.removed_since(control, gap));
+        // An older state cannot withhold the default group, so there only an ordinary group keeps its secrets away.
+        if control.feature_level() >= FeatureLevel::V0_8 {
+            let waiting = GroupName::waiting_group();
+            self.agents.iter_mut().for_each(|agent| agent.groups.retain(|group| *group != waiting));
+        }
         let later = control.recover_agents(self.agents);
         // A machine that has enrolled again has replaced its registration already.
         removed.retain(|id| !restores_removed && control.agents().get(*id).is_some());
@@ -153,8 +158,6 @@ fn note(text: &str, items: &[impl Display]) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use muster_control::FeatureLevel;
-
     use super::*;
 
     /// Each line gets a key that depends on its id.
@@ -211,6 +214,17 @@ mod tests {
         let mut control = backup();
         manager(&["001 web", "002 db", "003 later"], rows.into()).update(&mut control, false, 0);
         assert_eq!(control.agents().get(id).unwrap().groups.to_vec(), groups);
+    }
+
+    #[test]
+    fn waiting_agent_keeps_its_group_only_in_an_older_backup() {
+        let (id, waiting) = (AgentId::new(1), vec![GroupName::waiting_group()]);
+        for (level, expected) in [(FeatureLevel::V0_7, waiting.clone()), (FeatureLevel::V0_8, Vec::new())] {
+            let mut control = Control::at_level(level, Timestamp::default());
+            let rows = [((id, "later".to_owned()), (waiting.clone(), Default::default()))];
+            manager(&["001 later"], rows.into()).update(&mut control, false, 0);
+            assert_eq!(control.agents().get(id).unwrap().groups.to_vec(), expected, "{level}");
+        }
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Streams: copies of the audit log and of all events for other systems (`docs/operations/streams.md`).
+//! Streams: copies of the audit log and of all events for other systems (`docs/operations/audit.md`).
 //!
 //! Each stream has its own thread, so a target that does not respond blocks nothing else. The thread stores no records:
 //! after a failure it reads them again, from the state and the change feed.

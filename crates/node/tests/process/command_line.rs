@@ -117,7 +117,13 @@ fn agents_are_found_restarted_assigned_and_removed() {
     assert_eq!((&commands[0]["kind"], &commands[0]["deliveries"]), (&"restart".into(), &3.into()));
     let number = user.output("commands list -o name");
     user.output(&format!("commands show {} --follow", number.trim()));
+    user.output("agents reconnect 3");
+    let newest = user.run("commands list --limit 1 --sort id");
+    assert!(String::from_utf8_lossy(&newest.stderr).contains("only the newest 1 of 2 commands"), "{newest:?}");
 
+    assert!(
+        user.error("agents remove -q name=all --yes", 1).contains("at character 1 of q: name=all would be ignored")
+    );
     assert!(user.error("agents list -q foo=1", 1).contains("at character 1 of q: 'foo'"));
     user.output("groups create web");
     user.output("agents assign 1 2 --to web --yes");
@@ -190,7 +196,7 @@ fn no_command_acts_on_an_ambiguous_agent() {
     assert!(user.error("agents remove web --group g --yes", 1).contains("the filters: web"));
     assert_eq!(user.output("agents list -o name").lines().count(), fleet.len());
 
-    assert_eq!(user.output("agents show 33333 -o name"), "1003\n");
+    assert_eq!(user.output("agents show name:33333 -o name"), "1003\n");
     assert_eq!(user.output("agents list \u{feff}db-main\r web\r name:null -o name"), "1001\n1004\n1006\n");
     assert_eq!(user.output("agents list id:1002 --group g -o name"), "1002\n");
 
@@ -347,7 +353,7 @@ fn groups_and_users_are_changed_and_the_changes_are_visible() {
         )
     };
     fs::write(path("agent.conf"), conf("syslogg")).expect("a file");
-    assert!(user.error("groups configure group-1 agent.conf", 1).contains("line 3"));
+    assert!(user.error("groups configure group-1 agent.conf", 65).contains("line 3"));
     fs::write(path("agent.conf"), conf("syslog")).expect("a file");
     user.output("groups configure group-1 agent.conf");
     assert_eq!(user.output("groups show group-1 agent.conf"), conf("syslog"));
@@ -499,4 +505,37 @@ fn the_audit_log_of_cluster_and_file_is_verified() {
     fs::write(path("changed.json"), read(&path("audit.json")).replace("\"db\"", "\"web\"")).expect("a file");
     assert!(user.error(&verify("changed.json"), 65).contains(" was changed: its content does not have its hash"));
     assert!(user.error(&verify("missing.json"), 1).contains("cannot read missing.json"));
+}
+
+#[test]
+fn list_of_offline_agents_says_why_and_since_when() {
+    let single = Single::new();
+    let _node = single.start(&single.config("one", ""));
+    single.serves();
+    let user = User(&single);
+    user.log_in();
+    user.write("client.keys", &format!("001 web-01 any {}\n", "7".repeat(64)));
+    user.output("import --client-keys client.keys");
+    let table = user.output("agents list --status disconnected,never_connected");
+    let header: Vec<&str> = table.lines().take(1).flat_map(str::split_whitespace).collect();
+    assert_eq!(header, ["ID", "NAME", "ADDRESS", "STATUS", "NODE", "SINCE", "REASON"]);
+    assert!(table.ends_with(" UTC  it has never connected\n"), "{table}");
+    assert!(!user.output("agents list").contains("REASON"));
+}
+
+#[test]
+fn refused_password_comes_with_the_rules() {
+    let single = Single::new();
+    let _node = single.start(&single.config("one", ""));
+    single.serves();
+    let user = User(&single);
+    user.log_in();
+    for password in ["short", "only-lower-case"] {
+        user.write("weak", password);
+        let error = user.error("users create alice --new-password-file weak", 1);
+        assert!(
+            error.contains("8 to 64 characters, with a lower-case letter, an upper-case letter, a digit"),
+            "{error}"
+        );
+    }
 }

@@ -48,6 +48,8 @@ fn dry_runs_change_nothing_even_with_yes() {
             assert_eq!(user.json(&format!("{line} --dry-run -y"))["dry_run"], json!(true), "{line}");
         }
         assert_eq!(changes(), before);
+        let preview = user.run("security reset --dry-run");
+        assert!(String::from_utf8_lossy(&preview.stderr).contains("not checked: your permission"), "{preview:?}");
         assert!(user.error("roles remove opps --dry-run", 1).contains("no such role"));
     });
 }

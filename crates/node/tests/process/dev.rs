@@ -192,7 +192,6 @@ fn mixed_fleet_is_active_and_keeps_its_ids() {
         ("/os/platform", "darwin"),
         ("/os/platform", "rhel"),
         ("/version", "Wazuh v4.12.0"),
-        ("/version", "Wazuh v5.0.0"),
         ("/group/0", "database"),
         ("/name", "web-fra-01"),
     ] {
@@ -201,6 +200,8 @@ fn mixed_fleet_is_active_and_keeps_its_ids() {
             "{value}: {first:?}"
         );
     }
+    let audit = dev.json(base_port, "audit").to_string();
+    assert!(audit.contains("create_group") && !audit.contains("export_keys"), "{audit}");
     dev.stop();
 
     let again = Dev::with_agents(directory.path(), None, 14);

@@ -5,6 +5,8 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Stdio;
 
+use muster_simulator::Enroller;
+
 use crate::program::{Single, muster, read};
 use crate::user::User;
 
@@ -69,6 +71,25 @@ fn export_has_the_present_groups_of_each_agent() {
     let exported = |name: &str| read(&single.directory.path().join(name));
     assert_eq!([exported("members/001"), exported("members/1000")], ["web,shop\n", "default\n"]);
     assert_eq!(exported("keys"), exported("client.keys"), "the Blowfish key depends on the machine's own name");
+}
+
+#[tokio::test]
+async fn export_keeps_the_secrets_of_the_default_group_from_a_waiting_agent() {
+    let single = Single::new();
+    let _node = single.start(&single.config("one", ""));
+    single.serves();
+    let user = User(&single);
+    user.log_in();
+    let bucket =
+        r#"<bucket type="cloudtrail"><name>logs</name><access_key>a</access_key><secret_key>abc</secret_key></bucket>"#;
+    user.write("agent.conf", &format!(r#"<agent_config><wodle name="aws-s3">{bucket}</wodle></agent_config>"#));
+    user.output("groups configure -y default agent.conf");
+    let enroller = Enroller::new(vec![format!("127.0.0.1:{}", single.port(2))]);
+    enroller.enroll("stranger", 0).await.expect("enrollment is open");
+    user.output("export --client-keys keys --agent-groups members --groups shared");
+    let exported = |name: &str| read(&single.directory.path().join(name));
+    assert_eq!(exported("members/001"), "muster-waiting\n");
+    assert_eq!(exported("shared/muster-waiting/agent.conf"), "<agent_config>\n</agent_config>\n");
 }
 
 /// Writes a `global.db` in which one agent is in one group.

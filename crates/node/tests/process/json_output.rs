@@ -40,6 +40,9 @@ fn a_change_of_a_group_is_undone_after_its_difference() {
     assert!(user.error("groups remove-file web sca/wbe.yml --yes", 1).contains("(did you mean sca/web.yml?)"));
     user.json("groups remove-file web sca/web.yml --yes");
     assert!(!user.output("groups show web").contains("web.yml"));
+    let refusal = user.error("groups undo web --yes", 1);
+    assert!(refusal.contains("would not revert sca/web.yml"), "{refusal}");
+    assert_eq!(user.output("groups show web agent.conf"), conf("old"), "the earlier change stays");
 
     user.json("agents register web-01");
     user.json("agents assign web-01 --to web");

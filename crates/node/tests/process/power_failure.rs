@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::program::{Single, run};
+use crate::program::{Single, run, wait_for};
 use crate::simulate::Api;
 
 /// Appends a write to the newest file of the log, with zeros in place of most of its bytes. Returns the file.
@@ -49,9 +49,17 @@ fn salvage_is_encrypted_like_a_backup() {
     let single = Single::new();
     let config = single.config("one", "");
     let node = single.start(&config);
-    single.serves();
+    let public_key = single.data_dir().join("backup.pub");
+    wait_for("generated key", || public_key.exists().then_some(()));
     drop(node);
     let salvage = |file: &str| run(&["snapshot", "salvage", file, "--config", &config]);
+    let [by_default, key] =
+        ["by-default", "data/backup.key"].map(|name| single.directory.path().join(name).display().to_string());
+    assert!(salvage(&by_default).status.success());
+    assert!(!run(&["snapshot", "inspect", &by_default]).status.success());
+    assert!(run(&["snapshot", "inspect", &by_default, "--identity", &key]).status.success());
+
+    fs::remove_file(public_key).expect("the file exists");
     let refused = salvage("-");
     assert!(refused.status.code() == Some(64) && refused.stdout.is_empty(), "{refused:?}");
 

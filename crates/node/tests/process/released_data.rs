@@ -10,6 +10,7 @@ use muster_raft::SavedState;
 use reqwest::Method;
 use serde_json::{Map, Value, json};
 
+use crate::enrollment::{ADMIN_PASSWORD, assert_closed_to_strangers, command_at, generated_password};
 use crate::program::{Running, Single, TIMEOUT, read, run, signal, wait_for};
 use crate::simulate::Api;
 
@@ -216,13 +217,19 @@ fn level_4_data_directory_opens_without_loss() {
     assert_eq!(node.ended(), (Some(0), String::new()));
 }
 
-#[test]
-fn restore_of_an_earlier_backup_does_not_open_enrollment() {
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_of_an_earlier_backup_does_not_open_enrollment() {
     let single = Single::new();
-    let config = single.write(&read(single.config("one", "").as_ref()).replace("allow_no_password = true", ""));
-    let refused = run(&["snapshot", "restore", LEVEL_4.path("backup").to_str().expect("UTF-8"), "--config", &config]);
-    assert!(String::from_utf8_lossy(&refused.stderr).contains("set enrollment.password_file"), "{refused:?}");
-    assert_eq!(refused.status.code(), Some(64));
+    let config = single.config("one", &format!("[users]\nwazuh_password = '{ADMIN_PASSWORD}'"));
+    let config = single.write(&read(config.as_ref()).replace("allow_no_password = true", ""));
+    let backup = LEVEL_4.path("backup");
+    let backup = backup.to_str().expect("UTF-8");
+    let report = output_of(&["snapshot", "restore", backup, "--new-passwords", "--config", &config]);
+    assert!(report.contains("has no enrollment password"), "{report}");
+    let _node = single.start(&config);
+    single.serves();
+    let command = |line: &str| command_at(&single, &single.data_dir().join("tls/api.pem"), line);
+    assert_closed_to_strangers(&format!("127.0.0.1:{}", single.port(2)), &generated_password(command), command).await;
 }
 
 #[test]

@@ -53,7 +53,10 @@ fn multi_node_keeps_its_project_names_and_enrollment() {
         assert_eq!(folder.install(), "");
         let (variables, config) = (folder.read(".env"), folder.node_config(1));
         let files = format!("COMPOSE_FILE={MAIN}:{OVERRIDE}:muster/compose.yaml");
-        assert_eq!(variables, format!("COMPOSE_PROJECT_NAME=siem\n{files}\nMUSTER_IMAGE=muster:latest\n"));
+        let state = folder.state();
+        let ours = format!("{files}\nMUSTER_IMAGE=muster:latest\nMUSTER_STATE={state}\n");
+        assert_eq!(variables, format!("COMPOSE_PROJECT_NAME=siem\n{ours}"));
+        assert!(state.ends_with("/muster-state-siem") && !folder.path("muster/secrets").exists(), "{state}");
         assert!(config.contains("name = \"first\"") && config.contains("[\"a.example:1514\"]"), "{config}");
         let table: toml::Table = config.parse().expect("TOML");
         for section in ["enrollment", "channel"] {
@@ -68,7 +71,7 @@ fn multi_node_keeps_its_project_names_and_enrollment() {
         assert_eq!(third["image"], "wazuh/wazuh-manager:4.14.8");
         assert_eq!(source_of(third, "/var/ossec/etc"), "third-etc");
         assert_eq!(published(third), ["0.0.0.0:55020"]);
-        assert!(source_of(third, "/var/lib/muster-backups").ends_with("/muster/backups"));
+        assert_eq!(source_of(third, "/var/lib/muster-backups"), format!("{state}/backups"));
     }
 }
 
@@ -79,18 +82,23 @@ fn installation_of_a_release_keeps_its_secrets_and_backups() {
     for folder in Folder::for_each_compose(&[(MAIN, &case("multi-node.yml")), (OVERRIDE, backups)]) {
         folder.install();
         folder.write("muster/compose.yaml", &case("muster-0.5.yml"));
+        let outside = folder.state();
+        let (former, secrets) = (folder.path("muster/secrets"), format!("{outside}/secrets"));
+        fs::rename(&secrets, &former).expect("a folder");
         folder.write("muster/secrets.sh", "# of the release");
         folder.write("muster/nginx.conf", "# edited");
         folder.write("later.yml", "services: { wazuh.third: { ports: ['127.0.0.1:1516:1516'] } }");
         folder.write(".env", &folder.read(".env").replace("compose.yaml", "compose.yaml:later.yml"));
         let files = [".env", "muster/nginx.conf", "muster/secrets/node-3/muster.toml", "muster/secrets/server.key"];
         let state = || (folder.services(), files.map(|name| folder.read(name)));
-        let before = state();
+        let mut before = state();
         assert_eq!(folder.install(), "");
         let mut after = state();
         assert!(!folder.path("muster/secrets.sh").exists());
 
-        // The service admin and the folder for backups are new, and nothing else changes.
+        // The service admin and the folder for backups are new, the secrets have moved, and nothing else changes.
+        let moved = before.0.to_string().replace(former.to_str().expect("UTF-8"), &secrets);
+        before.0 = serde_json::from_str(&moved).expect("JSON");
         let admin = after.0.as_object_mut().expect("services").remove("admin").expect("the service");
         assert_eq!(source_of(&admin, "/state/backups"), "own");
         assert_eq!(source_of(&admin, "/volumes/node-3/data"), "muster-node-3");
@@ -98,7 +106,7 @@ fn installation_of_a_release_keeps_its_secrets_and_backups() {
         for node in NODES {
             after.0[node]["depends_on"].as_object_mut().expect("services").remove("admin").expect("the service");
             let volumes = after.0[node]["volumes"].as_array_mut().expect("volumes");
-            volumes.retain(|volume| !volume["source"].as_str().is_some_and(|path| path.ends_with("/muster/backups")));
+            volumes.retain(|volume| volume["source"] != format!("{outside}/backups"));
         }
         assert_eq!(after, before);
     }
@@ -142,7 +150,7 @@ fn env_file_is_read_as_compose_reads_it() {
         for folder in Folder::for_each_compose(&[(MAIN, &main), ("prod.yml", &prod), (".env", &variables)]) {
             folder.install();
             let expected = format!("COMPOSE_FILE={MAIN}:prod.yml:muster/compose.yaml\nMUSTER_IMAGE=muster:latest\n");
-            assert_eq!(folder.read(".env"), expected);
+            assert_eq!(folder.read(".env"), format!("{expected}MUSTER_STATE={}\n", folder.state()));
             assert_eq!(folder.services()["wazuh.worker"]["environment"]["INDEXER_URL"], INDEXER);
         }
     }
@@ -274,7 +282,8 @@ fn published_api_password_is_replaced() {
     let (main, dashboard) = (case("single-node.yml"), format!("password: \"{published}\"\n"));
     for folder in Folder::for_each_compose(&[(MAIN, &main), (OVERRIDE, &changes), ("wazuh.yml", &dashboard)]) {
         folder.install();
-        let (password, services) = (folder.read("muster/secrets/wazuh-wui-password"), folder.services());
+        let (password, services) =
+            (folder.read(&format!("{}/secrets/wazuh-wui-password", folder.state())), folder.services());
         for service in ["wazuh.manager", "wazuh.dashboard"] {
             assert_eq!(services[service]["environment"]["API_PASSWORD"], password.trim());
         }
@@ -297,7 +306,7 @@ fn single_node_gets_one_node_and_can_return() {
         assert_eq!(manager["entrypoint"], json!(["/opt/muster/entrypoint", "--import-from", "1"]));
         assert_eq!(published(manager), published(&before["wazuh.manager"]));
         assert_eq!(source_of(manager, "/var/ossec/etc"), "manager-etc");
-        assert!(source_of(manager, "/etc/muster-source").ends_with("/muster/secrets/node-1"));
+        assert_eq!(source_of(manager, "/etc/muster-source"), format!("{}/secrets/node-1", folder.state()));
 
         let config = folder.node_config(1);
         let table: toml::Table = config.parse().expect("TOML");
@@ -306,7 +315,7 @@ fn single_node_gets_one_node_and_can_return() {
         assert!(config.contains("name = \"node01\"") && !config.contains("balancer"), "{config}");
 
         assert_eq!(services["admin"]["environment"]["MUSTER_SERVICES"], "wazuh.manager");
-        assert!(!folder.path("muster/secrets/node-2").exists());
+        assert!(!folder.path(&folder.state()).join("secrets/node-2").exists());
 
         folder.write(".env", &folder.read(".env").replace(":muster/compose.yaml", ""));
         assert_eq!(folder.services(), before);

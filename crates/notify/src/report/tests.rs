@@ -287,7 +287,8 @@ fn upgrade_adds_the_new_kinds_and_repeats_nothing() {
     };
     cluster.set_facts(facts(None));
     let failure = Some(BackupFailure { since, error: label("no space") });
-    let status = Some(BackupStatus { interval: days(1), since, newest: None, failure, lacks_key: None });
+    let status =
+        Some(BackupStatus { interval: days(1), since, newest: None, failure, lacks_key: None, exposes_key: None });
     cluster.apply(Change::Notify(NotifyChange::Backups(Shared::new(ReportBackups { node: NodeId::new(1), status }))));
     cluster.voters[2].is_restored = true;
     cluster.lose(3);

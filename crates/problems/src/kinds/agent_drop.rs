@@ -45,6 +45,7 @@ pub(super) const KINDS: &[Kind] = &[Kind {
         ],
         page: None,
     },
+    manual: "docs/operations/monitoring.md#many-agents-disconnect-at-once",
     titles: ["{} disconnected at once", "Many agents disconnected at once, {} times"],
     pace: Pace::Collected,
     released: None,

@@ -1,12 +1,13 @@
-//! Nodes whose scheduled backup has failed, is old or is missing.
+//! Nodes whose scheduled backup has failed, is old, is missing or is not protected.
 
 use std::net::IpAddr;
 
 use muster_control::{BackupStatus, Millis, Node, Timestamp};
 
 use super::nodes::served_since;
-use crate::advice::{Advice, step};
+use crate::advice::{Advice, Step, step};
 use crate::facts::Facts;
+use crate::installation::Installation;
 use crate::kind::{Kind, Pace, Subject};
 use crate::problem::{Problem, Severity};
 
@@ -28,6 +29,13 @@ const REPAIR: Advice = Advice {
     page: None,
 };
 
+const CREATE_KEY: Step = step("Create a key on your own machine, and keep the file safe.", "age-keygen -o backup.key");
+
+const ADD_RECIPIENT: Step = step(
+    "Add its public key under [backup] in muster.toml on each node, and restart the nodes.",
+    "recipients = [\"PUBLIC_KEY\"]",
+);
+
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "failed_backup",
@@ -36,6 +44,7 @@ pub(super) const KINDS: &[Kind] = &[
         subject: Subject::Nodes,
         find: |facts| backups(facts, Fault::Failed),
         advice: REPAIR,
+        manual: "docs/operations/backups.md#backup-settings",
         titles: ["Backup failed on {}", "Backups failed on {} nodes"],
         pace: Pace::Collected,
         released: None,
@@ -48,6 +57,7 @@ pub(super) const KINDS: &[Kind] = &[
         subject: Subject::Nodes,
         find: |facts| backups(facts, Fault::Old),
         advice: REPAIR,
+        manual: "docs/operations/backups.md#backup-settings",
         titles: ["Backup overdue on {}", "Backups overdue on {} nodes"],
         pace: Pace::Collected,
         released: None,
@@ -60,6 +70,7 @@ pub(super) const KINDS: &[Kind] = &[
         subject: Subject::Nodes,
         find: |facts| backups(facts, Fault::Missing),
         advice: REPAIR,
+        manual: "docs/operations/backups.md#backup-settings",
         titles: ["{} has no backup", "{} nodes have no backup"],
         pace: Pace::Collected,
         released: None,
@@ -75,8 +86,8 @@ pub(super) const KINDS: &[Kind] = &[
             action: "Set up backups",
             steps: &[
                 step(
-                    "Create a key with age-keygen. Add these lines under [backup] in muster.toml on each node, and restart the nodes. See docs/operations/backups.md.",
-                    "directory = \"/var/lib/muster-backups\"\nrecipients = [\"PUBLIC_KEY\"]",
+                    "Set this key under [backup] in muster.toml on each node, and restart the nodes.",
+                    "enabled = true",
                 ),
                 step(
                     "If you save snapshots with your own job, turn this warning off under [notify] in muster.toml.",
@@ -85,6 +96,7 @@ pub(super) const KINDS: &[Kind] = &[
             ],
             page: None,
         },
+        manual: "docs/operations/backups.md#backup-settings",
         titles: ["The cluster has no scheduled backups"; 2],
         pace: Pace::Collected,
         released: None,
@@ -99,16 +111,42 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Encrypt the backups",
             steps: &[
-                step("Create a key on your own machine, and keep the file safe.", "age-keygen -o backup.key"),
-                step(
-                    "Add its public key under [backup] in muster.toml on each node, and restart the nodes.",
-                    "recipients = [\"PUBLIC_KEY\"]",
-                ),
+                CREATE_KEY,
+                ADD_RECIPIENT,
                 step("If your storage encrypts the backups, add this line instead.", "unencrypted = true"),
             ],
             page: None,
         },
+        manual: "docs/operations/backups.md#backup-settings",
         titles: ["The backups of {} are not encrypted", "The backups of {} nodes are not encrypted"],
+        pace: Pace::Collected,
+        released: None,
+        alert: None,
+    },
+    Kind {
+        name: "exposed_backup_key",
+        meaning: "A node has generated the key of its backups, and that key is still in its data directory. If the disk is lost, no copy of these backups can be opened. The problem ends within a minute after you have moved the key, or when the node has backup.recipients.",
+        severity: "warning",
+        subject: Subject::Nodes,
+        find: exposed_keys,
+        advice: Advice {
+            action: "Secure the backup key",
+            steps: &[
+                step(
+                    "Copy backup.key from the node's data directory to a safe place, and then delete it on the host. Each node has its own key.",
+                    "scp root@HOST:/var/lib/muster/backup.key backup-{node}.key && ssh root@HOST rm /var/lib/muster/backup.key",
+                ).only(Installation::HOSTS),
+                CREATE_KEY.only(Installation::CONTAINERS),
+                ADD_RECIPIENT.only(Installation::COMPOSE),
+                step(
+                    "Add its public key to your Helm values, and upgrade the release. The image has no tool for copying the node's own key.",
+                    "backup:\n  recipients: [PUBLIC_KEY]",
+                ).only(&[Installation::Kubernetes]),
+            ],
+            page: None,
+        },
+        manual: "docs/operations/backups.md#backup-settings",
+        titles: ["The backup key of {} is still on the node", "The backup keys of {} nodes are still on the nodes"],
         pace: Pace::Collected,
         released: None,
         alert: None,
@@ -116,13 +154,25 @@ pub(super) const KINDS: &[Kind] = &[
 ];
 
 fn plain_backups(facts: &Facts<'_>) -> Vec<Problem> {
-    let lacks_key =
-        |node: &&Node| facts.control.notifications().backups(node.id).is_some_and(|it| it.lacks_key == Some(true));
     let problem = |node: &Node| {
         let detail = format!("The backups of {} are not encrypted, and contain all agent keys.", node.name);
         Problem::of_node(node, Severity::Warning, None, detail)
     };
-    facts.nodes().filter(lacks_key).map(problem).collect()
+    facts.nodes().filter(|node| reports(facts, node, |status| status.lacks_key)).map(problem).collect()
+}
+
+fn exposed_keys(facts: &Facts<'_>) -> Vec<Problem> {
+    let problem = |node: &Node| {
+        let detail =
+            format!("Only backup.key opens the backups of {}, and it is still on that node's disk.", node.name);
+        Problem::of_node(node, Severity::Warning, None, detail)
+    };
+    facts.nodes().filter(|node| reports(facts, node, |status| status.exposes_key)).map(problem).collect()
+}
+
+/// Returns whether a node has set this flag in the report about its backups.
+fn reports(facts: &Facts<'_>, node: &Node, flag: fn(&BackupStatus) -> Option<bool>) -> bool {
+    facts.control.notifications().backups(node.id).and_then(flag) == Some(true)
 }
 
 fn no_backups(facts: &Facts<'_>) -> Option<Problem> {

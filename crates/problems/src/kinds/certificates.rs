@@ -23,6 +23,7 @@ pub(super) const KINDS: &[Kind] = &[
             )],
             page: None,
         },
+        manual: "docs/operations/certificates.md#renew-a-certificate",
         titles: ["A certificate on {} expires soon", "{} nodes have certificates that expire soon"],
         pace: Pace::Collected,
         released: Some(Occurrences {
@@ -46,6 +47,7 @@ pub(super) const KINDS: &[Kind] = &[
             )],
             page: None,
         },
+        manual: "docs/operations/certificates.md#if-a-node-refuses-the-new-files",
         titles: ["Certificate reload failed on {}", "{} certificates failed to reload"],
         pace: Pace::Collected,
         released: None,

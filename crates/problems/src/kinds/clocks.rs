@@ -22,12 +22,13 @@ pub(super) const KINDS: &[Kind] = &[
             steps: &[
                 step("First check the system time on each host, and correct it if it is wrong.", "timedatectl status"),
                 step(
-                    "If you cannot wait for the cluster clock to correct itself, save a snapshot. Then restore it with --reset-clock, as the runbook describes. This restarts all nodes and removes the API keys.",
+                    "If you cannot wait for the cluster clock to correct itself, save a snapshot. Then restore it with --reset-clock. This restarts all nodes and removes the API keys.",
                     "muster snapshot save before-reset.snapshot --unencrypted",
                 ),
             ],
             page: None,
         },
+        manual: "docs/operations/runbook.md#a-clock-is-wrong",
         titles: ["The cluster clock is ahead"; 2],
         pace: Pace::Collected,
         released: None,
@@ -47,6 +48,7 @@ pub(super) const KINDS: &[Kind] = &[
             )],
             page: None,
         },
+        manual: "docs/operations/runbook.md#a-clock-is-wrong",
         titles: ["Clock skew on {}", "Clock skew on {} nodes"],
         pace: Pace::Collected,
         released: None,
@@ -87,10 +89,7 @@ fn cluster_ahead(facts: &Facts<'_>) -> Option<Problem> {
     let (severity, repair) = if lead < CRITICAL_LEAD {
         (Severity::Warning, "")
     } else {
-        (
-            Severity::Critical,
-            " To repair it now, save a snapshot and restore it with --reset-clock, as the runbook describes.",
-        )
+        (Severity::Critical, " To repair it now, save a snapshot and restore it with --reset-clock.")
     };
     let detail = format!(
         "The cluster clock is {} ahead of most voters. Check the system time on their hosts. If the system time is correct, maintenance windows and scheduled commands start too early. The cluster clock corrects itself in {}.{repair}",

@@ -21,6 +21,7 @@ pub(super) const KINDS: &[Kind] = &[Kind {
         )],
         page: None,
     },
+    manual: "docs/reference/performance.md#sizing",
     titles: ["{} has too little room for agents", "{} nodes have too little room for agents"],
     pace: Pace::AfterRestart,
     released: None,

@@ -25,6 +25,7 @@ pub(super) const KINDS: &[Kind] = &[Kind {
         ],
         page: Some("agents/{agent}"),
     },
+    manual: "docs/guide/agent-not-connecting.md",
     titles: ["Agent {} is flapping", "{} agents are flapping"],
     pace: Pace::Spaced,
     released: None,

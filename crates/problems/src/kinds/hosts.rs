@@ -17,14 +17,14 @@ pub(super) const KINDS: &[Kind] = &[
     Kind {
         name: "host_drift",
         meaning: "A setting that must match on all hosts is different on one host. Agents that move to that host may trigger different alerts, or miss active responses. The problem is reported after ten minutes.",
-        severity: "critical for ossec.conf and its scripts, otherwise warning",
+        severity: "critical for ossec.conf, its scripts and local_internal_options.conf, otherwise warning",
         subject: Subject::Nodes,
         find: drift,
         advice: Advice {
             action: "Sync the hosts",
             steps: &[
                 step(
-                    "Fix the host that differs, or copy another node's settings to that host. The command shows the differences first.",
+                    "Fix the host that differs, or copy another node's settings to that host. The command shows the differences first. It does not copy local_internal_options.conf: edit that file yourself, and restart the manager.",
                     "sudo muster host sync --from NODE",
                 ).only(Installation::HOSTS),
                 step(
@@ -38,6 +38,7 @@ pub(super) const KINDS: &[Kind] = &[
             ],
             page: None,
         },
+        manual: "docs/operations/configuration-drift.md#what-is-compared",
         titles: ["{} differs from the other hosts", "{} nodes differ from the other hosts"],
         pace: Pace::Collected,
         released: None,
@@ -57,6 +58,7 @@ pub(super) const KINDS: &[Kind] = &[
             )],
             page: None,
         },
+        manual: "docs/operations/configuration-drift.md#edits-on-a-host",
         titles: ["A local edit on {} has no effect", "{} local edits have no effect"],
         pace: Pace::Collected,
         released: None,

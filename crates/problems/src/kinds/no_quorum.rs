@@ -1,4 +1,4 @@
-//! A node that reaches no leader. The leader sends the notifications, so this problem is only listed.
+//! A node that reaches no leader. The leader never finds this problem, so each node sends the notification itself.
 
 use muster_control::{Duty, Resource};
 
@@ -11,7 +11,7 @@ use crate::problem::{Problem, Severity};
 
 pub(super) const KINDS: &[Kind] = &[Kind {
     name: "no_quorum",
-    meaning: "The node that you are connected to cannot reach a leader, so logins and changes fail. muster cannot send a notification about this problem.",
+    meaning: "The node that you are connected to cannot reach a leader, so logins and changes fail. Each node without a leader sends this notification itself, after notify.node_lost_after.",
     severity: "critical",
     subject: Subject::Nodes,
     find: |facts| Vec::from_iter(no_quorum(facts)),
@@ -32,6 +32,7 @@ pub(super) const KINDS: &[Kind] = &[Kind {
         ],
         page: Some("cluster"),
     },
+    manual: "docs/operations/lost-node.md#two-of-three-nodes-are-lost",
     titles: ["The cluster has no quorum"; 2],
     pace: Pace::AtOnce,
     released: None,

@@ -24,11 +24,11 @@ pub(super) const START: &str = "{start}\n{log} | tail -n 50";
 const REPLACE: [Step; 4] = [
     step(
         "If the node's data is lost or outdated, remove the node, and create a join token on the first host. Then run the printed command on the new host.",
-        "muster cluster remove --node {node}\nsudo muster host token",
+        "muster cluster remove --node {node} --discard-events\nsudo muster host token",
     ).only(&[Installation::Packages]),
     step(
         "If the node's data is lost or outdated, start a new node with an empty data directory and cluster.join = true. Then replace the old node.",
-        "muster cluster replace --old {node} --new NEW_ID --peer-address HOST:PORT",
+        "muster cluster replace --old {node} --new NEW_ID --peer-address HOST:PORT --discard-events",
     ).only(Installation::BY_HAND),
     step(
         "If the node's data is lost or outdated, check that the other nodes are healthy. Then follow \"Replace a node\" in docs/operations/compose.md.",
@@ -52,6 +52,7 @@ pub(super) const KINDS: &[Kind] = &[
             steps: &REPLACE,
             page: None,
         },
+        manual: "docs/operations/lost-node.md#a-node-was-restored-from-an-older-copy",
         titles: ["{} was restored from an older copy", "{} nodes were restored from older copies"],
         pace: Pace::AtOnce,
         released: None,
@@ -68,6 +69,7 @@ pub(super) const KINDS: &[Kind] = &[
             steps: &[step("Start the node, and read its log.", START), REPLACE[0], REPLACE[1], REPLACE[2], REPLACE[3]],
             page: None,
         },
+        manual: "docs/operations/lost-node.md#a-node-is-lost",
         titles: ["{} is unreachable", "{} nodes are unreachable"],
         pace: Pace::AtOnce,
         released: Some(Occurrences {
@@ -91,6 +93,7 @@ pub(super) const KINDS: &[Kind] = &[
             )],
             page: Some("cluster"),
         },
+        manual: "docs/operations/lost-node.md#a-node-is-lost",
         titles: ["Quorum at risk: no fault tolerance left"; 2],
         pace: Pace::AfterRestart,
         released: Some(Occurrences {
@@ -117,6 +120,7 @@ pub(super) const KINDS: &[Kind] = &[
             ],
             page: Some("cluster"),
         },
+        manual: "docs/operations/nodes.md#add-a-node",
         titles: ["Too few voters: no fault tolerance"; 2],
         pace: Pace::AfterRestart,
         released: None,
@@ -136,6 +140,7 @@ pub(super) const KINDS: &[Kind] = &[
             )],
             page: None,
         },
+        manual: "docs/operations/runbook.md#a-disk-is-full",
         titles: ["{} is low on disk space", "{} nodes are low on disk space"],
         pace: Pace::AtOnce,
         released: Some(Occurrences {

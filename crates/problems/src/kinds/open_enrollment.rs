@@ -34,6 +34,7 @@ pub(super) const KINDS: &[Kind] = &[Kind {
         ],
         page: None,
     },
+    manual: "docs/reference/security.md#enrollment",
     titles: ["Enrollment needs no password on {}", "Enrollment needs no password on {} nodes"],
     pace: Pace::Collected,
     released: None,

@@ -33,6 +33,7 @@ pub(super) const KINDS: &[Kind] = &[Kind {
         ],
         page: None,
     },
+    manual: "docs/operations/monitoring.md#agents-that-send-no-events",
     titles: ["Agent {} has stopped sending events", "{} agents have stopped sending events"],
     pace: Pace::Spaced,
     released: None,

@@ -22,6 +22,7 @@ pub(super) const KINDS: &[Kind] = &[Kind {
         )],
         page: None,
     },
+    manual: "docs/operations/configuration-drift.md#change-ossecconf",
     titles: ["{} has too many active responses", "{} nodes have too many active responses"],
     pace: Pace::Collected,
     released: None,

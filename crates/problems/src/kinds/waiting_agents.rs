@@ -29,6 +29,7 @@ pub(super) const KINDS: &[Kind] = &[Kind {
         ],
         page: Some("agents/{agent}"),
     },
+    manual: "docs/reference/security.md#groups-with-secrets",
     titles: ["Agent {} waits for a group with secrets", "{} agents wait for groups with secrets"],
     pace: Pace::Spaced,
     released: None,

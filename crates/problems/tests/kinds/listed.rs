@@ -265,11 +265,16 @@ fn responses_that_agents_cannot_get_are_named() {
 }
 
 #[test]
-fn backups_without_a_key_are_listed() {
+fn backups_without_a_key_or_beside_it_are_listed() {
     let mut cluster = TestCluster::new();
     let (interval, now) = (Millis::from_secs(DAY), cluster.now);
-    for (lacks_key, expected) in [(Some(true), &["warning plain_backups"][..]), (None, &[])] {
-        let status = Some(BackupStatus { interval, since: now, newest: Some(now), failure: None, lacks_key });
+    for (lacks_key, exposes_key, expected) in [
+        (Some(true), None, &["warning plain_backups"][..]),
+        (None, Some(true), &["warning exposed_backup_key"]),
+        (None, None, &[]),
+    ] {
+        let status =
+            Some(BackupStatus { interval, since: now, newest: Some(now), failure: None, lacks_key, exposes_key });
         cluster
             .apply(Change::Notify(NotifyChange::Backups(Shared::new(ReportBackups { node: NodeId::new(1), status }))));
         assert_eq!(listed(&cluster), expected);

@@ -18,7 +18,7 @@ pub(super) const GROUPS: [&str; 5] = ["web", "database", "kubernetes", "windows"
 const KINDS: [(&str, &str, &str, &str, &str); 13] = [
     ("web", "web", "shop", UBUNTU_24, "4.14.7"),
     ("db", "database", "data", RHEL, "4.14.7"),
-    ("k8s", "kubernetes", "platform", AMAZON, "5.0.0"),
+    ("k8s", "kubernetes", "platform", AMAZON, "4.14.7"),
     ("dc", "windows", "it", WINDOWS_SERVER, "4.14.7"),
     ("macbook", "laptops", "it", MACOS, "4.14.7"),
     ("api", "web", "shop", UBUNTU_22, "4.12.0"),
@@ -37,9 +37,6 @@ const ENVIRONMENTS: [&str; 4] = ["production", "production", "staging", "product
 
 /// Number of machines after which their settings repeat. Its factors have no common divisor, so all combinations occur.
 pub(super) const PERIOD: usize = KINDS.len() * SITES.len() * ENVIRONMENTS.len();
-
-/// Number of machines that can have Wazuh 5.x. Each request of such an agent takes a port and a TLS handshake.
-pub(super) const WITH_WAZUH_5: usize = 10 * PERIOD;
 
 /// One machine.
 pub(super) struct Machine {
@@ -62,7 +59,7 @@ impl Machine {
             name: format!("{prefix}-{site}-{:02}", number / (KINDS.len() * SITES.len()) + 1),
             groups,
             system,
-            release: if number < WITH_WAZUH_5 { release } else { release.min(Release::LATEST) },
+            release,
             labels: labels.map(|(key, value)| (key.to_owned(), value.to_owned())).into(),
         }
     }
@@ -76,7 +73,7 @@ mod tests {
 
     #[test]
     fn machines_have_different_names_and_known_groups() {
-        let machines: Vec<Machine> = (0..2 * WITH_WAZUH_5).map(Machine::new).collect();
+        let machines: Vec<Machine> = (0..20 * PERIOD).map(Machine::new).collect();
         let names: BTreeSet<&str> = machines.iter().map(|machine| machine.name.as_str()).collect();
         assert_eq!(names.len(), machines.len());
         let groups: BTreeSet<&str> = machines.iter().flat_map(|machine| machine.groups.split(',')).collect();
@@ -84,8 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_first_machines_have_wazuh_5() {
-        assert!(Machine::new(2).release.uses_https());
-        assert!(!Machine::new(2 + WITH_WAZUH_5).release.uses_https());
+    fn no_machine_has_the_experimental_wazuh_5() {
+        assert!((0..PERIOD).all(|number| !Machine::new(number).release.uses_https()));
     }
 }

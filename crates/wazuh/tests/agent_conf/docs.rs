@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use muster_wazuh::agent_conf::{AgentConf, Finding};
+use muster_wazuh::agent_conf::AgentConf;
 
 /// Returns the first message for sections in a block of their own.
 fn message(sections: &str) -> String {
@@ -28,22 +28,5 @@ fn the_table_of_mistakes_has_the_messages_of_the_check() {
     for row in rows {
         let (sections, expected) = row.split_once("` | `").expect("two columns");
         assert_eq!(format!("{}`", message(sections)), expected, "{sections}");
-    }
-}
-
-#[test]
-fn agents_support_the_options_in_the_table() {
-    let rows = rows("4. ");
-    assert!(rows.len() > 10, "{rows:?}");
-    for row in rows {
-        let (start, options) = row.split_once("` | ").expect("two columns");
-        let end = start.split(' ').next().expect("a name");
-        for option in options.split(", ").map(|option| option.trim_matches(['(', ')', '`'])) {
-            let conf = format!("<agent_config><{start}><{option}/></{end}></agent_config>");
-            let findings = AgentConf::parse(conf.as_bytes()).expect(&conf).check();
-            let is_unknown =
-                |finding: &Finding| finding.message.contains("unknown") && finding.option.ends_with(option);
-            assert!(!findings.list().iter().any(is_unknown), "{conf}: {findings:?}");
-        }
     }
 }

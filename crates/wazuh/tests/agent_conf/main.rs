@@ -4,4 +4,5 @@ mod daemon_stops;
 mod docs;
 mod findings;
 mod invalid_input;
+mod options;
 mod vectors;

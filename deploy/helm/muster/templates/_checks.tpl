@@ -43,22 +43,31 @@
 {{- if and (include "muster.backup" .) .Values.config.backup }}
   {{- fail "config.backup repeats the section that the chart writes: set backup.interval, backup.keep and backup.recipients" }}
 {{- end }}
-{{- $hasChosen := or (.Values.backup).recipients (.Values.backup).unencrypted (eq (toString (.Values.backup).enabled) "false") .Values.config.backup }}
-{{- if and .Release.IsInstall (not $hasChosen) }}
+{{- if and .Release.IsInstall (not (include "muster.hasChosenBackups" .)) }}
   {{- fail "backup.recipients is empty: add the public key in backup.pub of `muster container setup`, or set backup.enabled to false" }}
 {{- end }}
 {{- end }}
 
+{{/* Not empty if the values decide whether and how backups are encrypted. */}}
+{{- define "muster.hasChosenBackups" -}}
+{{ if or (.Values.backup).recipients (.Values.backup).unencrypted (eq (toString (.Values.backup).enabled) "false") .Values.config.backup }}true{{ end }}
+{{- end }}
+
 {{/* Refuses an upgrade that would harm the running release. With `helm template`, `lookup` finds nothing, and all checks pass. */}}
 {{- define "muster.checkRelease" -}}
+{{- $settings := (lookup "v1" "Secret" .Release.Namespace (printf "%s-settings" .Release.Name)).data | default dict }}
+{{- $current := get $settings (printf "%s-0.toml" .Release.Name) | b64dec }}
+{{- /* A release that has the volume already continues its plain backups. The Secret also outlasts an orphaned StatefulSet. */}}
+{{- if and $current (include "muster.hasBackups" .) (not (contains "/var/backups/muster" $current)) (not (include "muster.hasChosenBackups" .)) }}
+  {{- fail "backup.recipients is empty, and this upgrade adds a volume for backups: add a public key of `age-keygen`, or set backup.unencrypted to true" }}
+{{- end }}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
 {{- if $set }}
   {{- if and (contains "--import-from" (toJson $set.spec.template)) (not (.Values.manager).image) }}
     {{- fail "manager.image is empty, but the pods have managers. Without them, the nodes would raise no alerts, and their data would belong to another user. Set it again." }}
   {{- end }}
   {{- include "muster.checkClaims" (dict "root" . "current" $set.spec.volumeClaimTemplates) }}
-  {{- $settings := (lookup "v1" "Secret" .Release.Namespace (printf "%s-settings" .Release.Name)).data | default dict }}
-  {{- $id := get $settings (printf "%s-0.toml" .Release.Name) | b64dec | regexFind `\[cluster\]\nid = .*` | trimPrefix "[cluster]\nid = " }}
+  {{- $id := $current | regexFind `\[cluster\]\nid = .*` | trimPrefix "[cluster]\nid = " }}
   {{- if and $id (ne $id (toJson .Values.cluster.id)) }}
     {{- fail (printf "cluster.id is %v, but the pods are in the cluster %s. Set that id in your values. To restore a backup, first stop all nodes: `kubectl -n %s delete statefulset %s --cascade=foreground`." .Values.cluster.id $id .Release.Namespace .Release.Name) }}
   {{- end }}

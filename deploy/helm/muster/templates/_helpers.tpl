@@ -62,6 +62,10 @@ recipients = {{ .Values.backup.recipients | default list | toJson }}
 {{- if .Values.backup.unencrypted }}
 unencrypted = true
 {{- end }}
+{{- else if and (eq (toString (.Values.backup).enabled) "false") (not .Values.config.backup) }}
+
+[backup]
+enabled = false
 {{- end }}
 {{- end }}
 

@@ -50,17 +50,28 @@ impl Person {
         Ok(Self { subject, name, claims })
     }
 
+    /// Checks that the provider has not replaced a claim that the mappings use by a reference (OpenID Connect Core 1.0,
+    /// section 5.6.2). Without the claim, a `NOT` would match, and a role that denies something would be missed.
+    ///
+    /// # Errors
+    /// With the reason.
+    pub(crate) fn check_claims(&self, keys: &BTreeSet<String>) -> Result<(), String> {
+        // A key can also be a regular expression.
+        let is_used = |name: &str| keys.iter().any(|key| key == name || key.starts_with("r'"));
+        let mut omitted = self.claims.get("_claim_names").and_then(Value::as_object).into_iter().flat_map(Map::keys);
+        match omitted.find(|name| is_used(name) && !self.claims.contains_key(name.as_str())) {
+            None => Ok(()),
+            Some(name) => Err(format!(
+                "your roles are unknown, because a role mapping uses the claim '{name}'. The provider has sent a reference \
+                 in its place, as Entra ID does for more than 200 groups. Map roles of the application instead, which are \
+                 in the claim 'roles'"
+            )),
+        }
+    }
+
     /// Returns why no mapping may have matched: the values of the claims whose names are among the keys of the mappings.
     pub(crate) fn describe_claims(&self, keys: &BTreeSet<String>) -> String {
         let mut sentences = Vec::new();
-        // OpenID Connect Core 1.0, section 5.6.2
-        if let Some(omitted) = self.claims.get("_claim_names").and_then(Value::as_object) {
-            sentences.push(format!(
-                "The provider has sent a reference in place of {}, as Entra ID does for more than 200 groups. Map roles of \
-                 the application instead, which are in the claim 'roles'",
-                claim_names(omitted)
-            ));
-        }
         // `FIND` also matches the fields within a claim.
         let used = self.claims.iter().filter(|(name, value)| keys.contains(*name) || has_key(value, keys));
         sentences.extend(used.map(|(name, value)| {
@@ -103,6 +114,15 @@ mod tests {
             text.contains(r#"ä (cut). The claim 'realm' is {"roles":["a"]}"#) && !text.contains("private"),
             "{text}"
         );
+    }
+
+    #[test]
+    fn omitted_claim_refuses_the_login_if_a_mapping_uses_it() {
+        let claims = json!({"sub": "1", "email": "ann", "roles": ["soc"], "_claim_names": {"groups": "src1"}});
+        let check = |key: &str| person(&claims).unwrap().check_claims(&["NOT", "MATCH", key].map(str::to_owned).into());
+        assert!(check("groups").unwrap_err().contains("uses the claim 'groups'"));
+        assert!(check("r'^group'").is_err());
+        assert_eq!(check("roles"), Ok(()));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use muster_control::{AgentFact, FactComparison, GroupRule, RuleCondition, ShortText};
 
 use super::database_dialect::MAX_LOOKED_FOR;
-use super::{Clause, parser, rule_value};
+use super::{Clause, parser, rule_value, strict};
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 
@@ -33,8 +33,8 @@ pub(crate) fn compile_rule(text: &str, fact: impl Fn(&str) -> Result<AgentFact, 
         }
         let fact = fact(&clause.field).map_err(|reason| clause.refused(ErrorCode::Query, &reason))?;
         let operator = clause.operator(ErrorCode::QueryOperator)?;
+        strict::check_value(&clause)?;
         let comparison = match &clause.value[..] {
-            "all" if !clause.is_quoted => return Ok(None),
             "null" if !clause.is_quoted => return Ok(Some(RuleCondition::new(fact, None))),
             value => FactComparison { operator, value: ShortText::truncated(value), is_quoted: clause.is_quoted },
         };

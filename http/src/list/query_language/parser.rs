@@ -28,6 +28,10 @@ const ONLY_QUOTED: [char; 3] = ['*', '&', '^'];
 /// Advice for errors that a character of a value may have caused.
 const QUOTE_ADVICE: &str = "write a value that contains , ; ( ) * & ^ between backquotes, as in name=`a,b`";
 
+/// Advice for `*`. Backquotes would not help, because they make it a plain character.
+pub(super) const NO_WILDCARDS: &str =
+    "* is a wildcard only in the rule of a group, and there only without backquotes: write name~web for 'contains'";
+
 /// Advice for a rule whose conditions are joined in another way.
 pub(super) const JOIN_ADVICE: &str = "join whole conditions with ; for AND or , for OR, as in name=web-01,name=web-02";
 
@@ -259,7 +263,8 @@ impl<'a> Scanner<'a> {
                 Some(')') if opened.pop().is_some() => {}
                 None | Some(';' | ',' | ')') => break,
                 Some(c) if c.is_control() || (!self.is_rule && ONLY_QUOTED.contains(&c)) => {
-                    return Err(refused(ErrorCode::Query, self.place(), &format!("found {c:?}: {QUOTE_ADVICE}")));
+                    let advice = if c == '*' { NO_WILDCARDS } else { QUOTE_ADVICE };
+                    return Err(refused(ErrorCode::Query, self.place(), &format!("found {c:?}: {advice}")));
                 }
                 Some(_) => {}
             }

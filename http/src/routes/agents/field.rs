@@ -1,4 +1,4 @@
-//! The fields of an agent object (`docs/reference/wazuh-api.md`, section 3.1).
+//! The fields of an agent object (`docs/internals/wazuh-api.md`, section 3.1).
 
 use crate::agent_index::Facet;
 use crate::list::query_language::FieldType;
@@ -82,6 +82,10 @@ fields! {
     Labels = "labels";
     /// Time of the last event that the agent has collected.
     LastEvent = "lastEvent";
+    /// Why the agent is not connected.
+    OfflineReason = "offlineReason";
+    /// Since when the agent is not connected.
+    OfflineSince = "offlineSince";
 }
 
 impl Field {
@@ -114,7 +118,7 @@ impl Field {
             Self::Id | Self::StatusCode => FieldType::Number,
             Self::DisconnectionTime => FieldType::Seconds,
             Self::Ip | Self::RegisterIp => FieldType::Address,
-            Self::DateAdd | Self::LastKeepAlive | Self::LastEvent => FieldType::Date,
+            Self::DateAdd | Self::LastKeepAlive | Self::LastEvent | Self::OfflineSince => FieldType::Date,
             Self::Group | Self::Labels => FieldType::List,
             Self::Version | Self::OsVersion => FieldType::Version,
             Self::OsArch
@@ -131,6 +135,7 @@ impl Field {
             | Self::MergedSum
             | Self::NodeName
             | Self::Name
+            | Self::OfflineReason
             | Self::Manager => FieldType::Text,
         }
     }

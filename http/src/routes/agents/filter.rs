@@ -1,4 +1,4 @@
-//! Filters for agents (`docs/reference/wazuh-api.md`, sections 2.2 and 2.4).
+//! Filters for agents (`docs/internals/wazuh-api.md`, sections 2.2 and 2.4).
 
 use muster_control::comparison::Address;
 use muster_control::{AgentVersion, Millis, Status, Timestamp};
@@ -6,7 +6,7 @@ use muster_control::{AgentVersion, Millis, Status, Timestamp};
 use super::column_search::ColumnSearch;
 use super::field::Field;
 use super::row::{Row, Value};
-use crate::list::query_language::Database;
+use crate::list::query_language::{Database, check_strictly};
 use crate::openapi::schema::like;
 use crate::request::format;
 use crate::request::format::Format;
@@ -215,8 +215,9 @@ impl Filter {
     /// Returns a filter that contains only a query.
     ///
     /// # Errors
-    /// If the query is invalid or empty.
+    /// If the query is invalid, misleading or empty.
     pub(crate) fn of_query(text: &str) -> Result<Self, Problem> {
+        check_strictly(text, Field::queried)?;
         let conditions = Database::parse(text, Field::queried)?;
         conditions.map(Self::of_parsed).ok_or_else(|| Problem::schema("the query is empty"))
     }
@@ -234,6 +235,12 @@ impl Filter {
     /// # Errors
     /// If a parameter is invalid.
     pub(crate) fn take_for_list(query: &mut Query) -> Result<Self, Problem> {
+        if query.flag("strict")? {
+            query
+                .peek("q")
+                .filter(|text| !text.is_empty())
+                .try_for_each(|text| check_strictly(text, Field::queried))?;
+        }
         let synced = query.word("group_config_status", &[("synced", "synced"), ("not synced", "not synced")])?;
         let statuses = Condition::take_statuses(query)?;
         let older_than = query.timeframe("older_than")?.filter(|secs| *secs > 0).map(Millis::from_secs);

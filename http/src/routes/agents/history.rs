@@ -10,12 +10,14 @@ use muster_api::agents::{
     AgentHistory, AgentStagedVersion, AgentTransition, AgentWarnings, GetAgentHistory, KeyConflict, OutstandingFiles,
     RefusedFiles,
 };
-use muster_control::{Action, Agent, Control, FILES_OVERDUE_AFTER, History, Timestamp, Transition};
+use muster_control::{Action, Agent, Control, FILES_OVERDUE_AFTER, History, Status, Timestamp, Transition};
 use muster_raft::View;
 
+use super::row::absence::Absence;
 use super::row::with_labels;
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
+use crate::request::agent_argument::AgentArgument;
 use crate::request::declared::QueryOf;
 use crate::request::params::{AgentRef, PathParams};
 use crate::response::api_response::ApiResponse;
@@ -27,10 +29,11 @@ use crate::response::timestamp;
 pub(in crate::routes) async fn history(
     caller: ReadContext,
     State(app): State<Arc<App>>,
-    PathParams(agent): PathParams<AgentRef>,
+    PathParams(agent): PathParams<AgentArgument>,
     QueryOf(query): QueryOf<GetAgentHistory>,
 ) -> Result<ApiResponse<AgentHistory>, Problem> {
     let at = query.at.as_deref().map(timestamp::read).transpose()?;
+    let agent = caller.resolve(agent)?;
     caller.need_agent(Action::AgentRead, &agent)?;
     let checksum_cost = App::bytes_cost(caller.view.control.unsummed_bytes());
     app.scan(caller.view, checksum_cost, move |view: &View| respond(view, &agent, at)).await
@@ -55,9 +58,9 @@ fn respond(view: &View, agent: &AgentRef, at: Option<Timestamp>) -> Result<ApiRe
     });
     let staged_versions = staged_versions(record, control);
     let connection_closed = record.session.as_ref().and_then(|session| session.closed).map(|_| true);
-    let last_change = record.history.iter().next_back().map(convert);
+    let (absence, is_heard) = (Absence::of(record), record.status == Status::Active);
     let record = with_labels(record, control);
-    let explanation = Some(explanation::explain(&record, last_change.as_ref(), connection_closed.is_some()));
+    let explanation = Some(explanation::explain(&record, absence, is_heard));
     let body = AgentHistory {
         agent,
         record,

@@ -1,4 +1,4 @@
-//! Labels that agents report (`docs/reference/wazuh-api.md`, section 3.1).
+//! Labels that agents report (`docs/internals/wazuh-api.md`, section 3.1).
 
 pub(crate) mod counts;
 

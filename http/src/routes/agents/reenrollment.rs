@@ -10,9 +10,9 @@ use muster_control::{Action, AgentSet, ApproveEnrollment, Change, Millis, Regist
 use crate::app::App;
 use crate::extract::body::NoBody;
 use crate::extract::write_context::WriteContext;
-use crate::request::declared::{QueryOf, invalid};
+use crate::request::agent_argument::AgentArgument;
+use crate::request::declared::{QueryOf, each, invalid};
 use crate::request::format;
-use crate::request::params::AgentList;
 use crate::request::query::check;
 use crate::response::api_response::ApiResponse;
 use crate::response::envelope::{FailedItems, ResultMessages, agent_ids};
@@ -61,10 +61,14 @@ pub(in crate::routes) async fn approve(
     QueryOf(query): QueryOf<ApproveReenrollment>,
     _: NoBody,
 ) -> Result<ApiResponse<Items<String>>, Problem> {
-    let agents = AgentList::parse("agents_list", &query.agents_list)?.unwrap_or_default();
+    let agents: Vec<AgentArgument> = each("agents_list", &query.agents_list)?;
     let (valid_for, from) = (validity(query.valid_for.as_deref())?, query.address.as_deref().map(address).transpose()?);
     let messages = if valid_for > Millis::new(0) { APPROVED } else { WITHDRAWN };
     let mut failures = FailedItems::default();
+    let has_name = agents.iter().any(|agent| agent.id().is_none());
+    let request = serde_json::to_vec(&query).map_err(|error| Problem::internal(&error))?;
+    let writer = if has_name { writer.identified_by(request) } else { writer };
+    let agents = writer.resolve_all(&app, agents).await?;
     let agents = AgentSet::Only(possible(&app, &writer, agents, Action::AgentDelete, &mut failures).await?);
     let change = Change::ApproveEnrollment(ApproveEnrollment { agents, valid_for, from });
     let (index, outcome) = app.propose_for_agents(writer, change).await?;

@@ -16,7 +16,8 @@ use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
 use crate::routes::agents::registration::agent_name;
 
-/// Renames an agent. The agent itself does not know its new name.
+/// Renames an agent. The agent itself does not know its new name. The path takes only an id, because a repeated request
+/// would not find the old name.
 pub(in crate::routes) async fn rename(
     writer: WriteContext,
     State(app): State<Arc<App>>,

@@ -1,5 +1,7 @@
 //! An agent in a list, with field values that are borrowed from the state.
 
+pub(super) mod absence;
+
 use std::num::NonZeroU32;
 
 use muster_api::ApiTimestamp;
@@ -10,6 +12,7 @@ use muster_control::{
 };
 use serde::ser::{Serialize, SerializeMap, Serializer};
 
+use self::absence::Absence;
 use super::field::{Field, Fields};
 use super::labels::Labels;
 use crate::list::query_language::{FieldSource, FieldValue};
@@ -175,6 +178,8 @@ impl From<Row<'_>> for api::Agent {
             manager: text(Field::Manager),
             labels: None,
             last_event: None,
+            offline_reason: None,
+            offline_since: None,
         }
     }
 }
@@ -183,8 +188,11 @@ impl From<Row<'_>> for api::Agent {
 pub(super) fn with_labels(agent: &Agent, control: &Control) -> api::Agent {
     let owned = |(key, value): (&str, &str)| (key.to_owned(), value.to_owned());
     let labels = Labels::of(agent).map(|labels| labels.to_map().into_iter().map(owned).collect());
+    let absence = Absence::of(agent);
     api::Agent {
         labels,
+        offline_reason: absence.map(|absence| absence.reason().to_owned()),
+        offline_since: absence.map(|absence| ApiTimestamp::offset(absence.since(agent, control))),
         last_event: control.last_event(agent).map(ApiTimestamp::offset),
         ..Row::Agent(agent, control).into()
     }
@@ -248,7 +256,9 @@ fn manager_value<'a>(manager: &'a Manager, field: Field) -> Value<'a> {
         | Field::MergedSum
         | Field::DisconnectionTime
         | Field::Labels
-        | Field::LastEvent => Value::Missing,
+        | Field::LastEvent
+        | Field::OfflineReason
+        | Field::OfflineSince => Value::Missing,
         of_system => match &manager.node.system {
             Some(system) => system_value(&system.os, system.uname.as_ref().map(Uname::from), of_system),
             None => Value::Missing,
@@ -277,6 +287,8 @@ fn agent_value<'a>(agent: &'a Agent, control: &'a Control, field: Field) -> Valu
         Field::Group => Value::Groups(&agent.groups),
         Field::LastKeepAlive => control.latest_keepalive(agent).map_or(Value::Missing, Value::At),
         Field::LastEvent => control.last_event(agent).map_or(Value::Missing, Value::At),
+        Field::OfflineReason => Absence::of(agent).map_or(Value::Missing, |it| Value::Text(it.reason())),
+        Field::OfflineSince => Absence::of(agent).map_or(Value::Missing, |it| Value::At(it.since(agent, control))),
         Field::DisconnectionTime => agent.disconnected_at().map_or(Value::Missing, Value::At),
         // Agents report to the node that owns them. Clients expect the field only after the first agent info.
         Field::Manager if agent.info.version.is_none() && agent.info.uname().is_none() => Value::Missing,

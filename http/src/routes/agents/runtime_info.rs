@@ -1,5 +1,5 @@
 //! Configuration and statistics that agents report on request. The node that has the agent's connection forwards the
-//! request (`docs/reference/wazuh-api.md`, section 2.14).
+//! request (`docs/internals/wazuh-api.md`, section 2.14).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -101,7 +101,9 @@ impl Segment for SectionRef {
     }
 
     fn schema() -> Value {
-        schema::words(COMPONENTS.iter().flat_map(|component| component.sections).copied().collect::<BTreeSet<_>>())
+        let sections: BTreeSet<&str> = COMPONENTS.iter().flat_map(|component| component.sections).copied().collect();
+        // In an enum, generated clients would give `active-response` and `active_response` the same name.
+        schema::like(&format!("^({})$", Vec::from_iter(sections).join("|")), "client")
     }
 }
 

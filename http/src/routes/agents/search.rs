@@ -1,4 +1,4 @@
-//! Search in all fields of agents (`docs/reference/wazuh-api.md`, section 1.7).
+//! Search in all fields of agents (`docs/internals/wazuh-api.md`, section 1.7).
 //!
 //! A search reads no field that cannot match, and compares a text that many agents share only once.
 
@@ -39,7 +39,7 @@ impl<'a> AgentSearch<'a> {
     pub(super) fn new(search: &'a Search, fields: &[Field]) -> Self {
         let can_match = |field: &Field| match field {
             Field::Id => search.number().is_some(),
-            Field::LastEvent => false,
+            Field::LastEvent | Field::OfflineReason | Field::OfflineSince => false,
             Field::StatusCode | Field::DateAdd | Field::LastKeepAlive | Field::DisconnectionTime => search.is_numeric(),
             // Its value depends on the checksums of the agent's files, which take time. "synced" is part of this text.
             Field::GroupConfigStatus => search.is_in(NOT_SYNCED),

@@ -1,4 +1,4 @@
-//! State of a node and of its upstream manager, under the names of Wazuh's daemons (`docs/reference/wazuh-api.md`,
+//! State of a node and of its upstream manager, under the names of Wazuh's daemons (`docs/internals/wazuh-api.md`,
 //! section 2.23).
 
 use std::sync::Arc;

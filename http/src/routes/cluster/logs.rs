@@ -1,4 +1,4 @@
-//! Process logs of the nodes, together with `ossec.log` of their upstream managers (`docs/reference/wazuh-api.md`,
+//! Process logs of the nodes, together with `ossec.log` of their upstream managers (`docs/internals/wazuh-api.md`,
 //! section 2.18).
 
 use std::cmp::Reverse;

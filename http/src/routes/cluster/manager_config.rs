@@ -1,4 +1,4 @@
-//! Settings of this node in the format of a Wazuh manager (`docs/reference/wazuh-api.md`, section 2.18).
+//! Settings of this node in the format of a Wazuh manager (`docs/internals/wazuh-api.md`, section 2.18).
 
 use std::fmt::Write as _;
 use std::time::Duration;

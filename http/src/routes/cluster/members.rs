@@ -27,6 +27,7 @@ use crate::request::declared::{QueryOf, invalid};
 use crate::request::params::{NoParams, Params, PathParams};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
+use crate::routes::relay::is_up;
 
 fn to_api(control: &Control, group: &Group) -> Members {
     let leader = Some(group.leader);
@@ -211,17 +212,25 @@ async fn change(
     ApiResponse::new(view.index, &to_api(&view.control, &group))
 }
 
-/// Returns a refusal if the change removes a node that has events in its spool. The spool is not replicated. A node that is
-/// down counts with its last report, because its disk may come back.
+/// Returns a refusal if the change removes a node that may have events in its spool. The spool is not replicated. The last
+/// report of a node that is down lacks the events that it received without a quorum, or while it stopped.
 fn lost_spool(control: &Control, change: &MembersChange) -> Option<String> {
     let (MembersChange::Remove(node) | MembersChange::Replace { old: node, .. }) = *change else { return None };
-    let facts = control.notifications().node(node)?;
-    facts.fault(InterfaceFault::WAITING_EVENTS).or(facts.fault(InterfaceFault::LATE_EVENTS))?;
-    let name = &control.node(node)?.name;
-    Some(format!(
-        "{name} has events that no manager has received yet, and its removal would lose them: drain the node, and let it \
-         run beside its manager until the spool is empty; if its disk is gone, add --discard-events"
-    ))
+    let (facts, node) = (control.notifications().node(node)?, control.node(node)?);
+    let name = &node.name;
+    if facts.fault(InterfaceFault::WAITING_EVENTS).or(facts.fault(InterfaceFault::LATE_EVENTS)).is_some() {
+        return Some(format!(
+            "{name} has events that no manager has received yet, and its removal would lose them: drain the node, and let it \
+             run beside its manager until the spool is empty; if its disk is gone, add --discard-events"
+        ));
+    }
+    let has_manager = facts.analysis.is_some() || facts.fault(InterfaceFault::EVENTS).is_some();
+    (has_manager && !is_up(node)).then(|| {
+        format!(
+            "{name} is down, so its disk may have events that no manager has received: start the node and its manager \
+             first, or add --discard-events"
+        )
+    })
 }
 
 #[cfg(test)]

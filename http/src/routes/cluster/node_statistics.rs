@@ -1,4 +1,4 @@
-//! Statistics of this node in the format of a Wazuh manager (`docs/reference/wazuh-api.md`, section 2.18).
+//! Statistics of this node in the format of a Wazuh manager (`docs/internals/wazuh-api.md`, section 2.18).
 //!
 //! muster receives the messages of agents, like Wazuh's `wazuh-remoted`. It does not analyze events. If no other process
 //! does, the counts of the analysis are zero. So are the figures that muster has no counterpart for, such as remoted's queues.

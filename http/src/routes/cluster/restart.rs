@@ -1,4 +1,4 @@
-//! Restart of nodes and of their upstream managers (`docs/reference/wazuh-api.md`, sections 2.17 and 2.23).
+//! Restart of nodes and of their upstream managers (`docs/internals/wazuh-api.md`, sections 2.17 and 2.23).
 
 use std::sync::Arc;
 

@@ -12,8 +12,9 @@ use muster_raft::View;
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
 use crate::list::Page;
+use crate::request::agent_argument::AgentArgument;
 use crate::request::declared::QueryOf;
-use crate::request::params::{AgentRef, PathParams};
+use crate::request::params::PathParams;
 use crate::response::api_response::ApiResponse;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
@@ -24,9 +25,10 @@ use crate::routes::read_scopes::ReadScopes;
 pub(in crate::routes) async fn deliveries(
     caller: ReadContext,
     State(app): State<Arc<App>>,
-    PathParams(agent): PathParams<AgentRef>,
+    PathParams(agent): PathParams<AgentArgument>,
     QueryOf(page): QueryOf<ListAgentDeliveries>,
 ) -> Result<ApiResponse<AgentDeliveries>, Problem> {
+    let agent = caller.resolve(agent)?;
     caller.need_agent(Action::AgentRead, &agent)?;
     let index = caller.view.index;
     let id = caller.agent(&agent).ok_or_else(|| Problem::not_found(ErrorCode::UnknownAgent).at(index))?.id;

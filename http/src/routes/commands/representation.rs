@@ -100,6 +100,7 @@ impl<'a> ReadableCommand<'a> {
             in_flight: has_plan.then(|| self.count(Stage::is_in_flight)),
             failures: has_plan.then(|| self.count(Stage::is_failure)),
             deliveries: self.count(|_| true),
+            skipped: (head.skipped > 0 && self.scopes.agents.has_all_agents()).then_some(head.skipped),
             stages: Stage::ALL.iter().map(|stage| (stage.as_str().into(), self.counts[stage.index()])).collect(),
         }
     }
@@ -140,6 +141,8 @@ impl<'a> ReadableCommand<'a> {
             if has_success { CommandOutcome::PartlyFailed } else { CommandOutcome::Failed }
         } else if self.count(|stage| stage == Stage::Cancelled) > 0 && (is_stopped || !has_success) {
             CommandOutcome::Cancelled
+        } else if self.command.head.skipped > 0 {
+            CommandOutcome::PartlyFailed
         } else {
             CommandOutcome::Succeeded
         }

@@ -1,5 +1,6 @@
 //! `POST /v1/commands`, and `POST /v1/commands/{id}/` with `pause`, `resume`, `cancel` or `override-windows`.
 
+mod deadline;
 mod dry_run;
 pub(crate) mod request;
 mod restage;
@@ -44,32 +45,43 @@ pub(in crate::routes) async fn create(
     Json(body): Json<NewCommand>,
 ) -> Result<ApiResponse<CreateCommandResult>, Problem> {
     let request = serde_json::to_vec(&body).map_err(|error| Problem::internal(&error))?;
-    let mode = windows::mode(body.override_windows, body.deadline.is_some());
+    let has_deadline = body.deadline.is_some();
+    let mode = windows::mode(body.override_windows, has_deadline);
     let (mut roll_out, selection) = to_change(body, writer.user(), app.manager_version(), app.replica().now())?;
     roll_out.plan.windows = mode;
     let action = roll_out.issue.kind.action();
     let writer = if let TargetSpec::Query(_, query) = &selection { writer.selected_by(query) } else { writer };
+    let writer = if query.dry_run { writer.without_key() } else { writer };
     let mut failures = FailedItems::default();
     roll_out.issue.selector = match selection {
         TargetSpec::Selector(selector) => selector,
-        TargetSpec::Listed(list) => Selector::Agents(possible(&app, &writer, list, action, &mut failures).await?),
+        TargetSpec::Listed(agents) => {
+            let list = writer.resolve_all(&app, agents).await?;
+            Selector::Agents(possible(&app, &writer, list, action, &mut failures).await?)
+        }
         TargetSpec::Query(filter, _) => Selector::Among(matching_agents(&app, &writer, action, *filter).await?),
     };
-    start(&app, writer, &request, roll_out, failures, query.dry_run).await
+    start(&app, writer, &request, roll_out, has_deadline, failures, query.dry_run).await
 }
 
 /// Checks an upgrade, and issues the command or returns its dry run. `request` identifies it for an idempotency key.
+/// `has_deadline` says that the client has chosen the deadline.
 async fn start(
     app: &App,
     writer: WriteContext,
     request: &[u8],
     mut roll_out: RollOut,
+    has_deadline: bool,
     mut failures: FailedItems,
     dry_run: bool,
 ) -> Result<ApiResponse<CreateCommandResult>, Problem> {
+    let requested = roll_out.issue.selector.clone();
     let checked = migration::check(app, &writer, &roll_out.issue, roll_out.plan.offline).await?;
     let obstacles = checked.map(|checked| checked.narrow(&mut roll_out.issue.selector, &mut failures).into());
     let warnings = packages::check(app, &writer, &mut roll_out, &mut failures).await?;
+    if !has_deadline {
+        deadline::fit_to_targets(app, &writer, &mut roll_out).await?;
+    }
     if dry_run {
         let caller = writer.read(app).await?;
         let permissions = caller.permissions().clone();
@@ -80,6 +92,7 @@ async fn start(
         };
         return app.scan(caller.view, agents, result).await;
     }
+    super::count_selected(app, &writer, &mut roll_out.issue, requested, Some(roll_out.plan)).await?;
     let Proposed { index, outcome } = app.propose_for(writer, request, Change::RollOut(roll_out)).await?;
     let (command, targets, refused) = match outcome {
         Outcome::Issued(issued) => (issued.command, issued.targets.len(), issued.refused),

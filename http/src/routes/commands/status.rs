@@ -16,8 +16,8 @@ use super::windows::waiting_in;
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
 use crate::list::Page;
-use crate::request::declared::QueryOf;
-use crate::request::params::{AgentList, PathParams};
+use crate::request::declared::{QueryOf, each};
+use crate::request::params::PathParams;
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
 use crate::routes::read_scopes::ReadScopes;
@@ -62,7 +62,8 @@ pub(in crate::routes) async fn command(
     PathParams(id): PathParams<CommandId>,
     QueryOf(query): QueryOf<GetCommand>,
 ) -> Result<ApiResponse<CommandDeliveries>, Problem> {
-    let (agents, page) = (AgentList::parse("agents_list", &query.agents_list)?, Page::from(query.page));
+    let agents = caller.resolve_all(each("agents_list", &query.agents_list)?)?;
+    let (agents, page) = ((!query.agents_list.is_empty()).then_some(agents), Page::from(query.page));
     let stages: Vec<Stage> = Stage::ALL.into_iter().filter(|it| query.stage.contains(&it.as_str().into())).collect();
     let scopes = ReadScopes::of(caller.permissions());
     let unknown = |index| Problem::unknown_command().at(index);

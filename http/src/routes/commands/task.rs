@@ -1,4 +1,4 @@
-//! Upgrades in the form of Wazuh tasks: one task for each agent (`docs/reference/wazuh-api.md`, sections 2.11 and 2.12).
+//! Upgrades in the form of Wazuh tasks: one task for each agent (`docs/internals/wazuh-api.md`, sections 2.11 and 2.12).
 
 use muster_api::wazuh::upgrades::UpgradeCommand;
 use muster_control::{AgentId, CommandHead, Control, Delivery, Reason, Stage, StopCause, Timestamp, Upgrade};

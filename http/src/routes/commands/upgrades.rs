@@ -195,11 +195,13 @@ pub(crate) async fn upgrade<const CUSTOM: bool>(
     let (mut left_out, mut reasons) = (BTreeMap::new(), BTreeMap::new());
     if !is_forced && let Some(checked) = migration::check(&app, &writer, &issue, Offline::Fail).await? {
         (left_out, reasons) = (checked.left_out, checked.obstacles.by_agent());
+        let requested = issue.selector.clone();
         // The outcome has refusals only for listed agents.
         issue.selector = Selector::Agents(match issue.selector {
             Selector::Agents(ids) => ids.into_iter().filter(|id| !left_out.contains_key(id)).collect(),
             _ => checked.others,
         });
+        super::count_selected(&app, &writer, &mut issue, requested, None).await?;
     }
     let Proposed { index, outcome } = app.propose(writer, Change::IssueCommand(issue)).await?;
     let issued = match with_targets(&app, index, outcome).await? {

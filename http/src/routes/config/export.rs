@@ -5,7 +5,7 @@ use std::io;
 
 use muster_api::config::{Location, Manifest, is_ignored, text_form};
 use muster_control::secrets::holds_secret;
-use muster_control::{ConfigPart, Control, FileContent};
+use muster_control::{ConfigPart, Control, FileContent, Resource, Scope};
 
 use super::configuration::{Configuration, Declared, Objects};
 use crate::response::problem::Problem;
@@ -31,7 +31,11 @@ pub(super) fn archive(
     let mut manifest = Manifest { parts, ..Manifest::default() };
     for (location, content) in files {
         let path = location.to_string();
-        if is_ignored(&path) || (!secrets && holds_secret(&content)) {
+        let shown = match &location {
+            Location::GroupFile(group, file) => access.show(group, file, &content),
+            _ => content.clone(),
+        };
+        if is_ignored(&path) || (!secrets && (shown != content || holds_secret(&content))) {
             manifest.exclude.insert(path);
             continue;
         }
@@ -42,14 +46,34 @@ pub(super) fn archive(
             let action = file.kind().update_action().as_str();
             return Err(Problem::forbidden(format!("{path} holds a secret, so its export needs {action}")));
         }
-        let content =
-            if let Location::GroupFile(group, _) = &location { access.show(group, &content) } else { content };
-        if *text_form::normal(&location, &content) != *content && !manifest.is_verbatim(&path) {
+        if *text_form::normal(&location, &shown) != *shown && !manifest.is_verbatim(&path) {
             manifest.verbatim.insert(path.clone());
         }
-        entries.push((path, content));
+        entries.push((path, shown));
     }
     entries.insert(0, (Location::Manifest.to_string(), FileContent::new(manifest.to_toml().into_bytes())));
+    pieces(entries).map_err(|error| Problem::internal(&error))
+}
+
+/// Returns the pieces of an archive with a folder for each readable group.
+///
+/// # Errors
+/// If the format cannot express a path.
+pub(super) fn group_files(
+    control: &Control,
+    readable: &Scope,
+    access: &SecretAccess,
+) -> Result<Vec<FileContent>, Problem> {
+    let mut entries = Vec::new();
+    for group in control.groups().map(|group| &group.name).filter(|group| readable.allows(Resource::Group(group))) {
+        let files = control.files().of(group);
+        entries.extend(
+            files.map(|file| (format!("{group}/{}", file.path), access.show(group, &file.path, &file.content))),
+        );
+    }
+    if let Some(group) = control.waiting_group().filter(|_| !entries.is_empty()) {
+        entries.push((format!("{group}/agent.conf"), FileContent::new(&b"<agent_config>\n</agent_config>\n"[..])));
+    }
     pieces(entries).map_err(|error| Problem::internal(&error))
 }
 

@@ -5,10 +5,11 @@ use std::time::{Duration, Instant};
 
 use muster_api::config::{ConfigAction, ConfigChange, ConfigKind, ConfigPlan, ConfigRequest, Location, text_form};
 use muster_api::groups::affected::GroupEffect;
+use muster_control::secrets::masked_for_reader;
 use muster_control::{
     Action, ApplyConfig, ChangeGroupFiles, ConfigPart, ConfigStep, ConfigSteps, Control, EMPTY_AGENT_CONF, FileContent,
-    FileEdit, GroupName, GroupSchedule, NewFiles, Permissions, Refusal, RefusedStep, RequireStaging, RulesetEdit,
-    RulesetRefusal, SecurityRefusal, SetGroupRule, Shared, ShortText,
+    FileEdit, GroupName, GroupSchedule, NewFiles, Permissions, Refusal, RefusedStep, RequireStaging, Resource,
+    RulesetEdit, RulesetRefusal, Scope, SecurityRefusal, SetGroupRule, Shared, ShortText,
 };
 use sha2::{Digest as _, Sha256};
 
@@ -87,7 +88,9 @@ impl Plan {
             return plan;
         }
         let (differences, digest) = (Differences::until(Instant::now() + DIFF_TIMEOUT), Sha256::new());
-        let mut planner = Planner { control, request, plan, differences, digest, steps: Vec::new(), edits: Vec::new() };
+        let editable = permissions.scope(Action::GroupUpdateConfig);
+        let mut planner =
+            Planner { control, request, editable, plan, differences, digest, steps: Vec::new(), edits: Vec::new() };
         planner.groups(&present, &wanted);
         planner.files(&present, &wanted);
         planner.security(&present, &wanted);
@@ -121,6 +124,8 @@ type Pair<'a, T> = (Option<&'a Object<T>>, Option<&'a Object<T>>);
 struct Planner<'a> {
     control: &'a Control,
     request: &'a ConfigRequest,
+    /// Groups whose secrets the caller may see.
+    editable: Scope,
     plan: Plan,
     differences: Differences,
     /// Checksum of the changes. It cannot be that of the steps: the offsets of a time zone depend on the date.
@@ -250,7 +255,15 @@ impl Planner<'_> {
             file_check::check(location, (old.map(|old| &old[..]), new), self.request.force, &mut self.plan.findings);
         }
         let [old, new] = [old, new].map(|content| content.map(|content| text_form::normal(location, content)));
-        self.list(kind, name, &location.to_string(), (old.as_deref(), new.as_deref()))
+        let is_changed = self.list(kind, name, &location.to_string(), (old.as_deref(), new.as_deref()));
+        if let Location::GroupFile(group, path) = location
+            && !self.editable.allows(Resource::Group(group))
+            && old.as_deref().is_some_and(|old| masked_for_reader(path, old).is_some())
+            && let Some(change) = self.plan.changes.last_mut().filter(|_| is_changed)
+        {
+            change.diff = "the file may hold a secret: you need group:update_config to see it\n".to_owned();
+        }
+        is_changed
     }
 
     fn security(&mut self, present: &Configuration, wanted: &Configuration) {

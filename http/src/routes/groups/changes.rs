@@ -128,7 +128,7 @@ pub(in crate::routes) async fn previous_file(
     let previous = previous.ok_or_else(|| missing("this is not the latest change to the file"))?;
     let content = previous.content.clone().ok_or_else(|| missing("the previous content of the file is not stored"))?;
     let (secrets, cost) = (SecretAccess::of(&caller), super::agent_conf::cost(content.len()));
-    let shown = app.scan(caller.view, cost, move |_| Ok(secrets.show(&group, &content))).await?;
+    let shown = app.scan(caller.view, cost, move |_| Ok(secrets.show(&group, &path, &content))).await?;
     Ok(ApiResponse::files(index, "application/octet-stream", vec![shown]).described_as())
 }
 

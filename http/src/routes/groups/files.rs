@@ -46,7 +46,7 @@ pub(crate) fn cost(control: &Control, group: &GroupName) -> usize {
 }
 
 fn content(view: &View, secrets: &SecretAccess, group: &GroupName, path: &FilePath) -> Result<FileContent, Problem> {
-    let file = view.control.files().get(group, path).map(|file| secrets.show(group, &file.content));
+    let file = view.control.files().get(group, path).map(|file| secrets.show(group, path, &file.content));
     file.ok_or_else(|| Problem::refused(ErrorCode::UnknownFile).at(view.index))
 }
 
@@ -247,7 +247,7 @@ pub(crate) async fn file(
             FileRef::Made("ar.conf") => vec![view.control.ar_conf().clone()],
             FileRef::Made(_) => {
                 let bundle = bundle(&view.control, &group).ok_or_else(|| refused(ErrorCode::UnknownFile))?;
-                bundle.pieces_with(|group, content| secrets.show(group, content))
+                bundle.pieces_with(|group, path, content| secrets.show(group, path, content))
             }
         };
         if raw {

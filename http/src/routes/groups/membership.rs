@@ -190,7 +190,7 @@ pub(crate) async fn unassign_one(
     if let Some(RefusedAgent { refusal, .. }) = outcome.refused.first() {
         return Err(Problem::from_refusal(*refusal, index));
     }
-    // Clients compare this text (`docs/reference/wazuh-api.md`, section 1.13).
+    // Clients compare this text (`docs/internals/wazuh-api.md`, section 1.13).
     let fall_back = if outcome.fell_back.contains(&agent) { " Agent reassigned to group default." } else { "" };
     ApiResponse::new(index, &Confirmation::new(format!("Agent '{agent}' removed from '{group}'.{fall_back}")))
 }

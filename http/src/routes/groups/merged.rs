@@ -9,7 +9,8 @@ use muster_raft::View;
 
 use crate::app::App;
 use crate::extract::read_context::ReadContext;
-use crate::request::params::{AgentRef, NoParams, Params, PathParams};
+use crate::request::agent_argument::AgentArgument;
+use crate::request::params::{NoParams, Params, PathParams};
 use crate::response::api_response::ApiResponse;
 use crate::response::error_code::ErrorCode;
 use crate::response::problem::Problem;
@@ -22,10 +23,11 @@ const TEXT_BYTES_LIMIT: usize = 4 << 20;
 pub(in crate::routes) async fn files(
     caller: ReadContext,
     State(app): State<Arc<App>>,
-    PathParams(agent): PathParams<AgentRef>,
+    PathParams(agent): PathParams<AgentArgument>,
     _: Params<NoParams>,
 ) -> Result<ApiResponse<AgentGroupFiles>, Problem> {
     caller.require_linearizable()?;
+    let agent = caller.resolve(agent)?;
     caller.need_agent(Action::AgentRead, &agent)?;
     let (scope, control) = (caller.scope(Action::GroupRead), &caller.view.control);
     let bundle = caller.agent(&agent).and_then(|record| control.bundle_for(record));
@@ -71,7 +73,7 @@ fn texts(configurations: &[ConfigurationPart], secrets: &SecretAccess) -> Vec<Ag
         let bytes = part.content.len();
         let text = bytes_left.checked_sub(bytes).map(|rest| {
             bytes_left = rest;
-            String::from_utf8_lossy(&secrets.show(&part.group, &part.content)).into_owned()
+            String::from_utf8_lossy(&secrets.show(&part.group, &part.path, &part.content)).into_owned()
         });
         AgentConfPart { group: part.group.to_string(), version: part.version.get(), bytes, text }
     };

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use axum::extract::State;
 use muster_api::Confirmation;
 use muster_api::groups::rule::{self as api, GroupRulePreview, GroupRuleProgress, GroupRuleStatus, NewGroupRule};
-use muster_control::{Action, AgentFact, Change, Control, GroupName, GroupRule, Resource, SetGroupRule};
+use muster_control::{Action, AgentFact, Change, Control, GROUPS_LIMIT, GroupName, GroupRule, Resource, SetGroupRule};
 use muster_raft::View;
 
 use crate::app::App;
@@ -95,6 +95,8 @@ fn fact_of(field: Field) -> Result<AgentFact, &'static str> {
         | Field::StatusCode
         | Field::LastKeepAlive
         | Field::LastEvent
+        | Field::OfflineReason
+        | Field::OfflineSince
         | Field::DisconnectionTime
         | Field::NodeName
         | Field::Manager => Err("it changes with the connection of the agent"),
@@ -106,15 +108,21 @@ fn fact_of(field: Field) -> Result<AgentFact, &'static str> {
 fn with_members(control: &Control, is_listed: impl Fn(&GroupName) -> bool) -> Vec<api::GroupRule> {
     let rules: Vec<_> = control.group_rules().iter().filter(|(group, _)| is_listed(group)).collect();
     let mut automatic: BTreeMap<&GroupName, usize> = BTreeMap::new();
+    let mut full = Vec::new();
     if !rules.is_empty() {
-        for group in control.agents().iter().flat_map(|agent| agent.automatic_groups()) {
-            *automatic.entry(group).or_default() += 1;
+        for agent in control.agents().iter() {
+            agent.automatic_groups().iter().for_each(|group| *automatic.entry(group).or_default() += 1);
+            full.extend((agent.groups.len() >= GROUPS_LIMIT).then_some(agent));
         }
     }
     let to_api = |(group, rule): (&GroupName, &GroupRule)| {
         let automatic_members = automatic.get(group).copied().unwrap_or(0);
         let manual_members = control.agents().group_len(group) - automatic_members;
-        let (warning, rule) = (legacy_warning(rule), rule.text().to_owned());
+        let skipped = full.iter().filter(|agent| !agent.groups.contains(group) && rule.selects(agent)).count();
+        let over_limit = (skipped > 0).then(|| {
+            format!("selected agents that cannot join, because they already have {GROUPS_LIMIT} groups: {skipped}")
+        });
+        let (warning, rule) = (legacy_warning(rule).or(over_limit), rule.text().to_owned());
         api::GroupRule { group: group.to_string(), rule, automatic_members, manual_members, warning }
     };
     rules.into_iter().map(to_api).collect()

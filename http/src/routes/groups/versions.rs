@@ -92,7 +92,7 @@ pub(in crate::routes) async fn file(
         let content = files_of(view, &group, number)?.remove(&path);
         let content =
             content.ok_or_else(|| Problem::not_found_without_code("the version has no such file").at(view.index))?;
-        Ok(ApiResponse::files(view.index, "application/octet-stream", vec![secrets.show(&group, &content)])
+        Ok(ApiResponse::files(view.index, "application/octet-stream", vec![secrets.show(&group, &path, &content)])
             .described_as())
     };
     app.scan(caller.view, cost, read).await
@@ -117,8 +117,11 @@ pub(in crate::routes) async fn diff(
                 None => (false, file_diff::between(Files::new(), files)),
             },
         };
-        for content in changes.iter_mut().flat_map(|change| change.before.iter_mut().chain(&mut change.after)) {
-            *content = if mask { without_secrets(content) } else { secrets.show(&group, content) };
+        for change in &mut changes {
+            for content in change.before.iter_mut().chain(&mut change.after) {
+                let shown = secrets.show(&group, &change.path, content);
+                *content = if mask { without_secrets(&shown) } else { shown };
+            }
         }
         let diff = GroupDiff {
             group: group.to_string(),

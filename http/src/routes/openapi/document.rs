@@ -98,7 +98,7 @@ fn described(operation: &Operation, registered: &DocumentedRoute, generator: &mu
         |status: &u16| (status.to_string(), json!({"$ref": format!("#/components/responses/{}", name_of(*status))}));
     let mut responses: Map<String, Value> = statuses.iter().map(refer).collect();
     let mut object = json!({
-        "operationId": id(&name),
+        "operationId": registered.declaration.as_ref().map_or_else(|| id(&name), Declaration::id),
         "tags": [tag(&operation.path)],
         "parameters": operation.parameters.iter().map(parameter).collect::<Vec<_>>(),
         "security": match operation.access {
@@ -141,7 +141,10 @@ fn content(declaration: &Declaration, generator: &mut SchemaGenerator) -> Value 
         generator.transforms_mut().for_each(|transform| transform.transform(&mut schema));
         ("application/json", schema.to_value())
     });
-    let others = declaration.media_types.iter().map(|media_type| (*media_type, json!({"type": "string"})));
+    let others = declaration.media_types.iter().map(|media_type| match *media_type {
+        "application/octet-stream" | "application/x-tar" => (*media_type, schema::bytes()),
+        _ => (*media_type, json!({"type": "string"})),
+    });
     json.into_iter().chain(others).map(|(media_type, schema)| (media_type, json!({"schema": schema}))).collect()
 }
 
@@ -196,7 +199,7 @@ fn name_of(status: u16) -> String {
     format!("Problem{status}")
 }
 
-/// Returns an operation id such as `get_agents_agent_id_key`.
+/// Returns the id of an operation without a declaration, such as `get_mitre_groups`.
 fn id(name: &str) -> String {
     let words = name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty());
     words.collect::<Vec<_>>().join("_").to_lowercase()
@@ -246,6 +249,17 @@ mod tests {
         // The generator appends a number to the name of the second type.
         for name in document()["components"]["schemas"].as_object().unwrap().keys() {
             assert!(!name.ends_with(|c: char| c.is_ascii_digit()), "{name}");
+        }
+    }
+
+    #[test]
+    fn operations_have_readable_and_unique_ids() {
+        let document = document();
+        assert_eq!(document["paths"]["/agents/{agent_id}/restart"]["put"]["operationId"], "restart_agent");
+        let mut ids = BTreeSet::new();
+        for operation in document["paths"].as_object().unwrap().values().flat_map(|it| it.as_object().unwrap().values())
+        {
+            assert!(ids.insert(operation["operationId"].as_str().unwrap()), "{}", operation["operationId"]);
         }
     }
 }

@@ -132,6 +132,7 @@ fn silent_agents_are_listed_with_advice() {
     let problem = cluster.listed("silent_agents").remove(0);
     assert_eq!(problem.detail, "Agent next has sent nothing for over 1h.");
     assert!(problem.advice.steps[0].command.starts_with("muster agents show 002"));
+    assert!(problem.advice.steps.last().unwrap().text.contains(" See docs/guide/agent-not-connecting.md"));
 }
 
 #[test]

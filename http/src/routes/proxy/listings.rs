@@ -30,7 +30,7 @@ use crate::response::envelope::{FailedItems, ResultMessages};
 use crate::response::problem::Problem;
 use crate::routes::relay::manager_request::{ManagerError, ManagerReply, ask_manager};
 use crate::routes::relay::node_request::NodeRequest;
-use crate::routes::secrets::{SecretAccess, mask_configuration};
+use crate::routes::secrets::{SecretAccess, mask_rules};
 
 /// Parameter that selects all items.
 const ALL: &str = "limit=100000";
@@ -212,7 +212,7 @@ impl Reader<'_> {
         let (cost, failures) = (App::bytes_cost(own.iter().map(|(_, content)| content.len()).sum()), self.failures);
         let respond = move |view: &View| {
             if !access.includes_ruleset(FileKind::Lists) {
-                lists.iter_mut().for_each(mask_configuration);
+                lists.iter_mut().for_each(mask_rules);
             }
             let shown = |(path, content)| (path, access.show_ruleset(FileKind::Lists, &content));
             let own: Vec<(RulesetPath, FileContent)> = own.into_iter().map(shown).collect();

@@ -42,7 +42,7 @@ pub(super) fn authorize<'a>(
     let unnamed = || stand_in(control, app.replica().node_id()).map_or(Place::Here, Place::There);
     let mut place = unnamed();
     for &(word, kind) in &operation.needs {
-        // In a cluster, permissions for the manager apply to the node that handles the request (`docs/reference/wazuh-api.md`,
+        // In a cluster, permissions for the manager apply to the node that handles the request (`docs/internals/wazuh-api.md`,
         // section 2.0).
         let of_node = word.strip_prefix("manager:").map(|verb| format!("cluster:{verb}"));
         let unknown = || Problem::internal(&format_args!("unknown action {word}"));

@@ -1,4 +1,4 @@
-//! Selects the host whose manager has the best scan results of an agent (`docs/reference/wazuh-api.md`, section 6).
+//! Selects the host whose manager has the best scan results of an agent (`docs/internals/wazuh-api.md`, section 6).
 //!
 //! A manager has only what the agent sent to its host. After a move, the new host needs up to two scans until it has
 //! everything. Until then, a reader gets the results of the previous host, with a notice.

@@ -1,4 +1,4 @@
-//! Kinds of security objects: users, roles, policies and rules (`docs/reference/wazuh-api.md`, sections 2.20 and 2.21).
+//! Kinds of security objects: users, roles, policies and rules (`docs/internals/wazuh-api.md`, sections 2.20 and 2.21).
 
 use muster_control::{ObjectId, PolicyId, RoleId, RuleId, Security, UserId};
 

@@ -1,4 +1,4 @@
-//! Rules for new passwords (`docs/reference/wazuh-api.md`, section 2.20).
+//! Rules for new passwords (`docs/internals/wazuh-api.md`, section 2.20).
 
 use std::ops::RangeInclusive;
 

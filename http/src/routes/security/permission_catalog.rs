@@ -1,4 +1,4 @@
-//! Catalog of permissions (`docs/reference/wazuh-api.md`, sections 1.14 and 2.22): actions, kinds of resources, and the
+//! Catalog of permissions (`docs/internals/wazuh-api.md`, sections 1.14 and 2.22): actions, kinds of resources, and the
 //! operations that require the actions.
 //!
 //! The catalog also has actions that muster does not use, so that clients can create and display policies with them.

@@ -1,4 +1,4 @@
-//! Parser for policies (`docs/reference/wazuh-api.md`, section 2.20).
+//! Parser for policies (`docs/internals/wazuh-api.md`, section 2.20).
 
 use muster_control::{PolicyBody, ShortText};
 use serde_json::{Map, Value};

@@ -216,12 +216,15 @@ async fn roles_in(app: &App, view: &View, person: &Person) -> Result<Vec<RoleId>
     let (person, until) = (person.clone(), Instant::now() + app.settings().request_timeout);
     let read = move |view: &View| {
         let security = view.control.security();
+        // If the time ends before all keys are read, the evaluation fails too.
+        let keys = keys_for_people(security, until);
+        person.check_claims(&keys).map_err(Problem::sso_denied)?;
         let roles = roles_for_person(security, &person.claims, until)?;
         if roles.is_empty() {
             return Err(Problem::sso_denied(format!(
                 "no role mapping gives a role to {}. Ask an administrator for one. {}",
                 person.name,
-                person.describe_claims(&keys_for_people(security, until))
+                person.describe_claims(&keys)
             )));
         }
         Ok(roles)

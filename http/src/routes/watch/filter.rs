@@ -17,7 +17,7 @@ pub(super) struct EventFilter {
 }
 
 impl EventFilter {
-    /// Parses the conditions.
+    /// Parses the conditions. Agents are ids: after a reconnection, a name could mean another agent.
     ///
     /// # Errors
     /// If a condition is invalid.

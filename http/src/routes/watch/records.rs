@@ -1,4 +1,4 @@
-//! Audit records and events as lines of JSON, for the streams of a node: see `docs/operations/streams.md`.
+//! Audit records and events as lines of JSON, for the streams of a node: see `docs/operations/audit.md`.
 
 use std::cmp::Ordering;
 use std::fmt;

@@ -192,3 +192,16 @@ async fn public_addresses_replace_those_of_the_nodes() {
     assert_eq!(server.send("GET /v1/cluster").await.json()["api_urls"], json!(["https://a.example:55010"]));
     server.stop().await;
 }
+
+#[tokio::test]
+async fn floating_address_replaces_those_of_the_nodes() {
+    let floating_addresses = vec![[192, 0, 2, 9].into()];
+    let manager = ManagerSettings { floating_addresses, ..ManagerSettings::default() };
+    let server = Server::start_with(ApiConfig { manager, ..config() }).await;
+    for (query, expected) in [("", "192.0.2.9"), ("&addresses=lb.example", "lb.example")] {
+        let added = get(&server, &format!("system=debian{query}")).await;
+        let addresses = added["servers"].as_array().unwrap().iter().map(|entry| entry["address"].clone());
+        assert_eq!(addresses.collect::<Value>(), json!([expected]));
+    }
+    server.stop().await;
+}

@@ -195,3 +195,24 @@ async fn reader_cannot_change_registrations() {
     assert_denied(&server.send_as(&unprivileged, "GET /v1/agents/retention").await, "no agents");
     server.stop().await;
 }
+
+#[tokio::test]
+async fn list_says_on_request_why_an_agent_is_offline() {
+    let server = Server::start().await;
+    server.active("active", 1, "Wazuh v4.14.7").await;
+    server.disconnected("stopped", 1).await;
+    server.never_connected("new").await;
+    let usual = server.send("GET /agents?agents_list=001,002,003").await;
+    assert!(!usual.text.contains("offline"), "{usual:?}");
+    let usual = usual.items();
+    let expected = [
+        json!({"id": "001"}),
+        json!({"id": "002", "offlineReason": "the agent shut down", "offlineSince": usual[1]["disconnection_time"]}),
+        json!({"id": "003", "offlineReason": "it has never connected", "offlineSince": usual[2]["dateAdd"]}),
+    ];
+    assert_eq!(server.send("GET /agents?q=id!=000&select=offlineReason,offlineSince").await.items(), expected);
+    assert_eq!(server.send("GET /agents?q=offlineReason~shut&select=id").await.items(), [json!({"id": "002"})]);
+    let record = &server.send("GET /v1/agents/002/history").await.json()["record"];
+    assert_eq!(*record, server.send("GET /agents?agents_list=002&select=all").await.items()[0]);
+    server.stop().await;
+}

@@ -80,6 +80,37 @@ async fn ipv6_address_is_found_in_any_notation() {
 }
 
 #[tokio::test]
+async fn only_wazuh_operations_accept_misleading_queries() {
+    let server = fleet().await;
+    for (query, advice) in [
+        ("name=all", "name=all would be ignored"),
+        ("id=1,os.name!=null", "write os.name~_"),
+        ("name=`db-*`", "write name~web"),
+        ("os.name!=`Win*`", "write name~web"),
+        ("ip!=10.1.0.0/16", "write ip~10.1."),
+    ] {
+        let line = format!("GET /agents?q={query}");
+        assert_eq!(server.send(&line).await.status, 200, "{query}");
+        let restart = json!({"kind": "restart", "selector": {"q": query}});
+        let listed = server.send(&format!("{line}&strict=true")).await;
+        for refused in [listed, server.send_json("POST /v1/commands", restart).await] {
+            assert!(refused.status == 400 && refused.json().to_string().contains(advice), "{refused:?}");
+        }
+    }
+    for (query, agents) in [
+        ("os.name=`all`", 1),
+        ("os.name~_", 6),
+        ("os.name=null", 0),
+        ("lastKeepAlive>1970-01-01", 6),
+        ("ip=`fd00::/8`", 0),
+    ] {
+        let listed = server.send(&format!("GET /agents?strict=true&q=id>0;{query}")).await;
+        assert_eq!(listed.items().len(), agents, "{query}");
+    }
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn the_offset_of_a_timestamp_counts() {
     let server = fleet().await;
     assert_eq!(ids(&server, "q", "dateAdd>2024-03-09T18:22:03+02:00").await, ["005", "006"]);

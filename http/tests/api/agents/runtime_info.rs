@@ -1,4 +1,4 @@
-//! Configuration and statistics that agents report on request (`docs/reference/wazuh-api.md`, section 2.14).
+//! Configuration and statistics that agents report on request (`docs/internals/wazuh-api.md`, section 2.14).
 
 use muster_control::{AgentId, NodeId};
 use muster_http::{AgentQueryError, ComponentQuery};

@@ -20,6 +20,31 @@ fn header<'a>(response: &'a Response, name: &str) -> &'a str {
 }
 
 #[tokio::test]
+async fn manual_needs_no_login_and_runs_no_script() {
+    let server = Server::start().await;
+    let html = "text/html; charset=utf-8";
+    for (path, status, media_type) in [
+        ("/manual/docs/README.md", 200, html),
+        ("/manual/CHANGELOG.md", 200, html),
+        ("/manual/docs/guide/console.png", 200, "image/png"),
+        ("/manual/deploy/muster.example.toml", 200, "text/plain; charset=utf-8"),
+        ("/manual/console/style/manual.css", 200, "text/css; charset=utf-8"),
+        ("/manual/search?q=%ff", 200, html),
+        ("/manual/Cargo.toml", 404, html),
+        ("/manual/docs/..%2fCargo.toml", 404, html),
+    ] {
+        let response = fetch(&server, Method::GET, path, &[]).await;
+        assert_eq!((response.status().as_u16(), header(&response, "content-type")), (status, media_type), "{path}");
+        let policy = header(&response, "content-security-policy");
+        assert!(policy.starts_with("default-src 'none';") && !policy.contains("script"), "{policy}");
+    }
+    let found = fetch(&server, Method::GET, "/manual/search?q=%22%3E%3Cscript%3E+%7Bbody%7D", &[]).await;
+    let text = found.text().await.unwrap();
+    assert!(text.contains("value=\"&quot;&gt;&lt;script&gt; {body}\"") && !text.contains("<script"), "{text}");
+    server.stop().await;
+}
+
+#[tokio::test]
 async fn root_serves_the_console_only_to_browsers() {
     let server = Server::start().await;
     let page = fetch(&server, Method::GET, "/", &[("accept", BROWSER)]).await;

@@ -292,6 +292,21 @@ async fn members_report_overload_and_agents_without_a_node() {
     let (member, returning) = second().await;
     assert_eq!((&member["rebalancing"], returning), (&Value::Null, json!(6)), "{member}");
     let metrics = ApiResponse::of(server.bare("GET", "/metrics")).await.text;
-    assert!(metrics.contains("\nmuster_agents_returning 6\n"), "`muster health` reads this line: {metrics}");
+    for line in ["\nmuster_agents_returning 6\n", "\nmuster_agents_lost 6\n", "\nmuster_agents{status=\"active\"} "] {
+        assert!(metrics.contains(line), "`muster health` reads {line:?}: {metrics}");
+    }
     server.stop().await;
+}
+
+#[tokio::test]
+async fn only_a_single_node_named_after_its_host_reports_no_cluster() {
+    let named_after_host = || ApiConfig { cluster_name: "host".to_owned(), ..config() };
+    for (server, enabled) in [
+        (Server::uninitialized(named_after_host(), 1).await.initialized_with(&[1]).await, "no"),
+        (Server::uninitialized(config(), 1).await.initialized_with(&[1]).await, "yes"),
+        (Server::start_with(named_after_host()).await, "yes"),
+    ] {
+        assert_eq!(server.send("GET /cluster/status").await.json()["data"]["enabled"], enabled);
+        server.stop().await;
+    }
 }

@@ -9,7 +9,7 @@ use muster_control::{Millis, Timestamp};
 use muster_http::{ApiConfig, MissingPackage, PackageCheck};
 use serde_json::json;
 
-use crate::support::server::{Server, config};
+use crate::support::server::{ApiResponse, Server, config};
 
 /// The packages of a node that has only this release. Its repository fails for v4.11.0.
 #[derive(Debug)]
@@ -45,7 +45,31 @@ async fn upgrade_leaves_out_agents_whose_node_has_no_package() {
         let failed = &result["failed_items"][0];
         assert_eq!((&result["targets"], &failed["id"]), (&json!(1), &json!(["002"])), "{result}");
         assert_eq!((&failed["error"]["code"], &failed["error"]["message"]), (&json!(1819), &json!(message)));
+        if let Some(id) = result["command"].as_u64() {
+            assert_eq!(server.send(&format!("GET /v1/commands/{id}")).await.json()["command"]["skipped"], 1);
+        }
     }
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn repeated_upgrade_by_name_lists_the_agents_left_out() {
+    let with = |release| ApiConfig { packages: Some(Arc::new(Only(release))), ..config() };
+    let server = Server::start_with(with("v4.14.7")).await;
+    let _other = server.start_other(with("v4.13.0")).await;
+    server.active("here", 1, "Wazuh v4.9.0").await;
+    server.active("there", 2, "Wazuh v4.9.0").await;
+    let body = json!({"kind": "upgrade", "selector": {"agents": ["here", "there"]}, "upgrade": {"version": "v4.14.7"}});
+    let send = async || {
+        let request = server.request("POST", "/v1/commands").header("idempotency-key", "upgrade").json(&body);
+        let issued = ApiResponse::of(request).await.json();
+        json!([issued["command"], issued["targets"], issued["failed_items"]])
+    };
+    let first = send().await;
+    assert_eq!(first[2][0]["id"], json!(["002"]), "{first}");
+    assert_eq!(send().await, first);
+    assert_eq!(server.send_json("PUT /v1/agents/001/name", json!({"name": "shop"})).await.status, 200);
+    assert_eq!(send().await, first);
     server.stop().await;
 }
 

@@ -109,3 +109,36 @@ async fn retry_needs_the_permission_of_the_command() {
     assert_eq!(server.send_as(&nobody, &line).await.status, 404);
     server.stop().await;
 }
+
+#[tokio::test]
+async fn command_that_skips_an_offline_agent_has_not_succeeded() {
+    let server = Server::start().await;
+    let (online, offline) = (server.silent("online", 1).await, server.silent("offline", 1).await);
+    server.group("web").await;
+    for agent in [online, offline] {
+        server.assign(agent, "web").await;
+    }
+    disconnect(&server, offline).await;
+    let limited = server.user_with("ops", &[("allow", &["agent:read"], &["agent:id:001"])]).await;
+    let cases = [
+        (json!({"agents": ["001", "002"]}), json!(["partly_failed", 1])),
+        (json!({"all": true}), json!(["partly_failed", 1])),
+        (json!({"groups": ["web"]}), json!(["partly_failed", 1])),
+        (json!({"agents": ["001"]}), json!(["succeeded", null])),
+    ];
+    for (epoch, (selector, expected)) in (1..).map(Epoch::new).zip(cases) {
+        let issued = server.send_json("POST /v1/commands", json!({"kind": "restart", "selector": selector})).await;
+        let id = issued.json()["command"].as_u64().unwrap();
+        let probe = Some(Probe::answered_at(LogIndex::new(id)));
+        let send = Send { agent: online, epoch, command: CommandId::new(id), attempt: Some(1), heard: None, probe };
+        server.propose(Change::MarkSent(MarkSent { sends: vec![send] })).await;
+        let close = CloseSession { agent: online, epoch, cause: CloseCause::Shutdown, keepalive_at: None };
+        server.propose(Change::CloseSessions(CloseSessions { closes: vec![close] })).await;
+        server.open(online, 1, true).await;
+        let command = &get(&server, id.to_string()).await["command"];
+        assert_eq!(json!([command["outcome"], command["skipped"]]), expected, "{command}");
+        let command = &server.send_as(&limited, &format!("GET /v1/commands/{id}")).await.json()["command"];
+        assert_eq!((&command["outcome"], command.get("skipped")), (&expected[0], None), "{command}");
+    }
+    server.stop().await;
+}

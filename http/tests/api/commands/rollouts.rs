@@ -406,3 +406,37 @@ async fn invalid_request_issues_no_command() {
     assert_eq!(commands(&server).await, 0);
     server.stop().await;
 }
+
+#[tokio::test]
+async fn dry_run_of_a_restart_names_its_canary() {
+    let server = Server::start().await;
+    server.disconnected("offline", 1).await;
+    for name in ["first", "second"] {
+        server.active(name, 1, "Wazuh v4.14.7").await;
+    }
+    let body =
+        json!({"kind": "restart", "selector": {"agents": ["003", "002", "001"]}, "canary": 1, "offline": "wait"});
+    let planned = server.send_json("POST /v1/commands?dry_run=true", body.clone()).await.json();
+    assert_eq!(planned["canaries"][0]["canaries"]["agents"][0]["name"], "first", "{planned}");
+    let command = &server.send_json("POST /v1/commands", body).await.json()["command"];
+    let released = server.send(&format!("GET /v1/commands/{command}?stage=queued")).await.json();
+    assert_eq!((&released["total"], &released["deliveries"][0]["name"]), (&json!(1), &json!("first")), "{released}");
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn default_deadline_leaves_time_for_every_agent() {
+    let server = Server::start().await;
+    server.many(90, "Wazuh v4.14.7").await;
+    for number in 0..30 {
+        server.never_connected(&format!("gets-no-delivery-{number}")).await;
+    }
+    for (max_in_flight, hours) in [(90, 1), (1, 3)] {
+        let body = json!({"kind": "restart", "selector": {"all": true}, "max_in_flight": max_in_flight});
+        let id = server.send_json("POST /v1/commands", body).await.json()["command"].to_string();
+        let view = server.view().await;
+        let head = &view.control.command(id.parse().unwrap()).unwrap().head;
+        assert_eq!((head.send_before.since(head.issued_at).get() + 600_000) / 3_600_000, hours);
+    }
+    server.stop().await;
+}

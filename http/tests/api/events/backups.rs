@@ -13,6 +13,7 @@ async fn late_or_missing_backup_is_a_problem() {
     let status = |since, newest: Option<u64>| {
         Some(BackupStatus {
             lacks_key: None,
+            exposes_key: None,
             interval: Millis::from_secs(3_600),
             since: ago(since),
             newest: newest.map(ago),

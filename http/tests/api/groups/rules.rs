@@ -145,3 +145,18 @@ async fn wildcards_and_networks_select_what_they_say() {
     assert_eq!(server.send("GET /agents?q=name=web-*").await.status, 400);
     server.stop().await;
 }
+
+#[tokio::test]
+async fn rule_reports_agents_that_have_too_many_groups() {
+    let server = Server::quiet(config()).await;
+    server.group("web").await;
+    let agent = server.never_connected("web-1").await;
+    for group in (0..muster_control::GROUPS_LIMIT).map(|number| format!("site-{number}")) {
+        server.group(&group).await;
+        server.assign(agent, &group).await;
+    }
+    set(&server, "web", "name~web").await;
+    let rule = server.send("GET /v1/groups/web/rule").await.json()["rule"].clone();
+    assert_eq!(rule["warning"], "selected agents that cannot join, because they already have 128 groups: 1");
+    server.stop().await;
+}

@@ -12,7 +12,8 @@ fn conf(secret: &str) -> String {
     format!(
         "<agent_config>\n<wodle name=\"aws-s3\"><bucket type=\"cloudtrail\"><name>acme</name>\n\
          <secret_key>{secret}</secret_key></bucket></wodle>\n\
-         <integration><name>acme</name><api_key>{secret}</api_key></integration>\n</agent_config>\n"
+         <integration><name>acme</name><api_key>{secret}</api_key></integration>\n\
+         <localfile><log_format>command</log_format><command>{secret}</command></localfile>\n</agent_config>\n"
     )
 }
 
@@ -39,7 +40,7 @@ async fn only_an_editor_of_the_group_sees_its_credentials() {
     let change = configure(&server, conf("hunter2")).await.header("muster-index").unwrap().to_owned();
     let reported = json!({"wmodules": [
         {"aws-s3": {"buckets": [{"name": "acme", "secret_key": "hunter2"}]}},
-        {"command": {"command": r#"curl -d '{"token": "hunter2"}'"#}},
+        {"command": {"command": "check.exe /login admin hunter2"}},
     ]});
     server.agents.set_reply(Ok(&reported.to_string()));
 
@@ -77,6 +78,7 @@ async fn reader_gets_no_secret_that_an_export_leaves_out() {
         ("google", google),
         ("azure", "application_id = acme\napplication_key = hunter2\n"),
         ("pem", "acme\n-----BEGIN EC PRIVATE KEY-----\nhunter2\n-----END EC PRIVATE KEY-----\n"),
+        ("script", "acme.exe /login admin hunter2\n"),
     ] {
         server.group(group).await;
         let put = async |text: String| {
@@ -96,9 +98,11 @@ async fn reader_gets_no_secret_that_an_export_leaves_out() {
         ] {
             let (whole, masked) = (server.send(line).await.text, server.send_as(&reader, line).await.text);
             assert!(whole.contains("hunter") && !whole.contains("*****"), "{line}: {whole}");
-            assert!(!masked.contains("hunter") && masked.contains("*****") && masked.contains("acme"), "{masked}");
+            assert!(!masked.contains("hunter") && masked.contains("*****"), "{masked}");
         }
-        assert!(!server.send("GET /v1/config/export?only=groups").await.text.contains("hunter"));
+        assert!(!server.send_as(&reader, "GET /v1/config/export?only=groups").await.text.contains("hunter"));
+        let export = server.send("GET /v1/config/export?only=groups").await.text;
+        assert_eq!(export.contains("hunter"), group == "script", "an editor's export lacks only known secrets");
         let response = put(server.send_as(&reader, &raw).await.text).await;
         assert!(response.status == 400 && response.text.contains("has ***** in place of"), "{response:?}");
         assert_eq!(server.send(&raw).await.text, text);
@@ -131,5 +135,26 @@ async fn masked_file_never_replaces_the_credentials() {
         assert!(response.status == 400 && response.text.contains("line 3 has ***** in place of"), "{response:?}");
     }
     assert_eq!(server.send(RAW).await.text, conf("hunter2"));
+    server.stop().await;
+}
+
+#[tokio::test]
+async fn plan_shows_a_script_only_to_an_editor() {
+    let server = Server::start().await;
+    server.group("web").await;
+    ApiResponse::of(server.request("PUT", "/v1/groups/web/files/run.cmd").body("login admin hunter2\n")).await;
+    let files = [
+        ("muster-config.toml", "format = 1\nparts = [\"groups\"]\n"),
+        ("groups.toml", "[web]\n"),
+        ("groups/web/run.cmd", "guess\n"),
+    ];
+    let files = files.map(|(path, text)| json!({"path": path, "content_base64": STANDARD.encode(text)}));
+    for (group, is_shown) in [("web", true), ("default", false)] {
+        let token = editor_of(&server, group).await;
+        let request = server.bare("POST", "/v1/config/plan").bearer_auth(token).json(&json!({"files": files}));
+        let plan = ApiResponse::of(request).await;
+        assert!(plan.status == 200 && plan.text.contains("web/run.cmd"), "{plan:?}");
+        assert_eq!(plan.text.contains("hunter2"), is_shown, "{plan:?}");
+    }
     server.stop().await;
 }

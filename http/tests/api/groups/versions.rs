@@ -177,3 +177,17 @@ async fn merged_configuration_names_the_source_of_each_part() {
     assert_eq!(server.send("GET /v1/agents/999/group-files").await.status, 404);
     server.stop().await;
 }
+
+#[tokio::test]
+async fn export_has_the_current_files_of_readable_groups() {
+    let (server, _) = fleet().await;
+    ok(&server.send_json(VERSIONS, change("current", json!({}))).await);
+    ok(&server.send_json(VERSIONS, change("staged", json!({"rollout": {}}))).await);
+    let archive = server.send("GET /v1/export/group-files").await.text;
+    assert!(archive.contains("default/agent.conf") && archive.contains("web/agent.conf"), "{archive}");
+    assert!(archive.contains(&conf("current")) && !archive.contains(&conf("staged")), "{archive}");
+    let token = server.user_with("reader", &[("allow", &["group:read"][..], &["group:id:default"][..])]).await;
+    let partial = server.send_as(&token, "GET /v1/export/group-files").await.text;
+    assert!(partial.contains("default/agent.conf") && !partial.contains("web/"), "{partial}");
+    server.stop().await;
+}

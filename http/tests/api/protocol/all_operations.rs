@@ -1,4 +1,4 @@
-//! Requests every operation of `docs/reference/wazuh-api-operations.md` and compares the responses with that table.
+//! Requests every operation of `docs/internals/wazuh-api-operations.md` and compares the responses with that table.
 
 use std::fmt::Write as _;
 use std::path::Path;
@@ -8,7 +8,7 @@ use muster_http::ApiConfig;
 use crate::cluster::upstream::unreachable_upstream;
 use crate::support::server::{ApiResponse, Server, USER, config};
 
-/// Method, path, permission and section of each operation. The section is one of `docs/reference/wazuh-api.md`.
+/// Method, path, permission and section of each operation. The section is one of `docs/internals/wazuh-api.md`.
 const INDEX: &str = include_str!("../../index.tsv");
 
 /// Values for path variables.
@@ -124,7 +124,7 @@ async fn every_operation_has_its_documented_support() {
     unbacked.stop().await;
 
     let table = table(&rows);
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/wazuh-api-operations.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/internals/wazuh-api-operations.md");
     let text = std::fs::read_to_string(&path).unwrap();
     let begin = text.find("| section |").unwrap_or(text.len());
     let documented = &text[begin..];
@@ -134,6 +134,6 @@ async fn every_operation_has_its_documented_support() {
     }
     assert_eq!(
         documented, table,
-        "docs/reference/wazuh-api-operations.md is out of date: run this test with {WRITE}=1 and check the diff"
+        "docs/internals/wazuh-api-operations.md is out of date: run this test with {WRITE}=1 and check the diff"
     );
 }

@@ -78,6 +78,7 @@ async fn secrets_and_logins_refuse_stale_reads() {
         "/agents/001/key",
         "/v1/cluster/snapshot",
         "/v1/export/client-keys",
+        "/v1/export/group-files",
         "/groups/default/configuration",
         "/groups/default/files/agent.conf",
         "/groups/default/files/merged.mg?raw=true",

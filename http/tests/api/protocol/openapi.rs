@@ -1,7 +1,7 @@
 //! `/openapi.json` and `/docs`. `openapi_conformance.rs` compares the responses of all tests with the document.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde_json::{Value, json};
@@ -96,25 +96,68 @@ async fn populate(server: &Server) {
     assert_eq!(response.status, 200, "{response:?}");
 }
 
+fn clients() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/clients")
+}
+
+/// Installs the Python packages of a file in [`clients`], and returns their directory.
+async fn install(requirements: &str) -> String {
+    let script = clients().join("../../tools/python-clients");
+    let installed = Command::new(script).arg(clients().join(requirements)).output().await.unwrap();
+    assert!(installed.status.success(), "{}", String::from_utf8_lossy(&installed.stderr));
+    String::from_utf8(installed.stdout).unwrap().trim().to_owned()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs pip"]
+async fn generated_python_client_restarts_an_agent() {
+    let packages = install("generator.txt").await;
+    let server = Server::start().await;
+    server.active("web-01", 1, "Wazuh v4.14.7").await;
+    let document = ApiResponse::of(server.bare("GET", "/openapi.json")).await.text;
+    std::fs::write(server.directory().join("openapi.json"), document).unwrap();
+    let ended = Command::new("python3")
+        .arg(clients().join("generated_client_works.py"))
+        .args([server.url(""), server.log_in(USER.0).await])
+        .env("PYTHONPATH", packages)
+        .env("no_proxy", "127.0.0.1")
+        .current_dir(server.directory())
+        .output()
+        .await
+        .unwrap();
+    assert!(ended.status.success(), "{}", String::from_utf8_lossy(&ended.stderr));
+    assert_eq!(server.send("GET /v1/agents/001/deliveries").await.json()["deliveries"][0]["kind"], "restart");
+    server.stop().await;
+}
+
+/// Checks that the operation IDs in `schemathesis.toml` exist. After a rename, schemathesis would send the requests that
+/// the file excludes.
+fn assert_excluded_operations_exist() {
+    let paths = DOCUMENT["paths"].as_object().unwrap().values();
+    let operations = paths.flat_map(|methods| methods.as_object().unwrap().values());
+    let known: BTreeSet<&str> = operations.map(|operation| operation["operationId"].as_str().unwrap()).collect();
+    let config = std::fs::read_to_string(clients().join("schemathesis.toml")).unwrap();
+    for list in config.lines().filter_map(|line| line.strip_prefix("include-operation-id = ")) {
+        for id in serde_json::from_str::<Vec<String>>(list).unwrap() {
+            assert!(known.contains(id.as_str()), "schemathesis.toml names the unknown operation {id}");
+        }
+    }
+}
+
 /// `tests/clients/schemathesis.toml` selects the checks, and explains which ones are off.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "release check, needs pip"]
 async fn schemathesis_finds_no_error_or_undocumented_response() {
+    assert_excluded_operations_exist();
     // Shorter than the timeout of schemathesis. Some requests wait for nodes that do not exist.
     let server = Server::start_with(config_with(|api| api.request_timeout = Duration::from_secs(10))).await;
     populate(&server).await;
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let clients = root.join("tests/clients");
-    let installed =
-        Command::new(root.join("tools/python-clients")).arg(clients.join("schemathesis.txt")).output().await;
-    let installed = installed.unwrap();
-    assert!(installed.status.success(), "{}", String::from_utf8_lossy(&installed.stderr));
-    let packages = String::from_utf8(installed.stdout).unwrap();
+    let (clients, packages) = (clients(), install("schemathesis.txt").await);
     let ended = Command::new("python3")
         .args(["-W", "ignore", "-m", "schemathesis.cli", "--config-file"])
         .arg(clients.join("schemathesis.toml"))
         .args(["run", &server.url("/openapi.json")])
-        .env("PYTHONPATH", format!("{}:{}", packages.trim(), clients.display()))
+        .env("PYTHONPATH", format!("{packages}:{}", clients.display()))
         .env("MUSTER_URL", server.url(""))
         .envs([("MUSTER_USER", USER.0), ("MUSTER_PASSWORD", USER.1)])
         .current_dir(server.directory())

@@ -296,3 +296,20 @@ async fn login_before_the_initialization_can_be_retried() {
     assert!(response.status == 503 && response.text.contains("no users yet"), "{response:?}");
     server.stop().await;
 }
+
+#[tokio::test]
+async fn counted_login_is_on_the_disk_before_its_response() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("pending-audit-records");
+    let mut config = crate::support::server::config();
+    config.audit_file = Some(file.clone());
+    let server = Server::start_with(config).await;
+    let mut earlier = Vec::new();
+    for _ in 0..3 {
+        server.log_in("wazuh").await; // it repeats the first login, so it is only counted
+        let stored = std::fs::read(&file).unwrap();
+        assert_ne!(stored, earlier);
+        earlier = stored;
+    }
+    server.stop().await;
+}

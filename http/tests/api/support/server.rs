@@ -242,15 +242,20 @@ impl Server {
     }
 
     /// Initializes the cluster, waits until it has the newest feature level, and logs in.
-    async fn initialized(mut self) -> Self {
+    async fn initialized(self) -> Self {
+        self.initialized_with(&[1, 2]).await
+    }
+
+    /// Like [`Server::initialized`], with leases for only these nodes.
+    pub(crate) async fn initialized_with(mut self, nodes: &[u64]) -> Self {
         let user = |name: &str| NewUser { name: name.parse().unwrap(), password_hash: HASH.clone() };
         let found = InitializeCluster {
             users: vec![user(USER.0), user("other")],
             signing_key: generate_signing_key().unwrap(),
         };
         assert_eq!(self.propose(Change::InitializeCluster(found)).await, Outcome::Done);
-        for node in [1, 2] {
-            self.lease(node).await;
+        for node in nodes {
+            self.lease(*node).await;
         }
         let is_raised = async || self.view().await.control.feature_level() == FeatureLevel::NEWEST;
         eventually("all members are known to run this version", is_raised).await;

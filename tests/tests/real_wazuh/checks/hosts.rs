@@ -112,6 +112,10 @@ pub(super) fn way_back(site: &mut Site) -> Result<()> {
     site.node().command(&["agents", "remove", &last.name, "--yes"])?;
     migration::to_wazuh(&site.managers)?;
     site.server = Server::Remoted;
+    // Wazuh knows a renamed agent under the name with which it has enrolled.
+    for agent in &mut site.agents {
+        agent.name.clone_from(&agent.host.name);
+    }
     for agent in &site.agents {
         site.managers[0].until_status(agent, "active")?;
     }

@@ -10,12 +10,12 @@ use crate::workspace::root;
 const RULES: &str = "deploy/monitoring/alerts.yml";
 
 const INTRODUCTION: &str = "\
-All kinds that `muster problems` and the console list. Each also sends a [notification](../operations/notifications.md#messages) of
+All kinds that `muster problems` and the console list. Each also sends a [notification](notifications.md#messages) of
 the same kind. The steps here are for packages. `muster problems --advice` prints the steps for your installation, with the names filled
 in. [Alerts](../operations/monitoring.md#alerts) other than `MusterProblem` have their own thresholds.";
 
 fn section(kind: &Kind) -> String {
-    let Kind { name, meaning, severity, .. } = kind;
+    let Kind { name, meaning, severity, manual, .. } = kind;
     let alert = kind.alert.unwrap_or("MusterProblem");
     let pace = match kind.pace {
         Pace::AtOnce => "no further delay",
@@ -25,6 +25,7 @@ fn section(kind: &Kind) -> String {
     };
     let mut text =
         format!("\n## {name}\n\n{meaning}\n\n- Severity: {severity}\n- Notification: {pace}\n- Alert: `{alert}`\n");
+    text = format!("{text}- Manual: [{manual}](../{})\n", manual.trim_start_matches("docs/"));
     for step in kind.advice.steps_for(Installation::Packages) {
         let (step, command) = (step.text, Installation::Packages.fill(step.command, None));
         text += &format!("\n{step}\n\n```text\n{command}\n```\n");

@@ -260,11 +260,11 @@ async fn spooled_events_survive_a_power_cut() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn node_with_waiting_events_is_not_removed() {
-    let stage = Stage { cluster: Cluster::start(PROGRAM, Settings::new().with("events.socket", "queue")).await };
+    let mut stage = Stage { cluster: Cluster::start(PROGRAM, Settings::new().with("events.socket", "queue")).await };
     stage.cluster.at_newest_level().await;
     stage.send(&stage.agent("first").await, 0..100, 100).await;
     // The leader refuses an outdated `set_at`, so these requests only show whether they pass the check of the spool.
-    let until_refusal = async |query: &str, words: &str| {
+    let until_refusal = async |stage: &Stage, query: &str, words: &str| {
         until(words, DEADLINE, async || {
             let path = format!("/v1/cluster/members/1?set_at=999999{query}");
             let response = stage.cluster.api(1).delete(&path).await.expect("the node responds");
@@ -273,10 +273,14 @@ async fn node_with_waiting_events_is_not_removed() {
         })
         .await;
     };
-    until_refusal("", "node-1 has events that no manager has received yet").await;
-    until_refusal("&discard_events=true", "the members have changed").await;
-    assert_eq!(numbers_until(&stage.start_daemon(), 99).await, Vec::from_iter(0..100));
-    until_refusal("", "the members have changed").await;
+    until_refusal(&stage, "", "node-1 has events that no manager has received yet").await;
+    until_refusal(&stage, "&discard_events=true", "the members have changed").await;
+    let daemon = stage.start_daemon();
+    assert_eq!(numbers_until(&daemon, 99).await, Vec::from_iter(0..100));
+    until_refusal(&stage, "", "the members have changed").await;
+    stage.cluster.node_mut(0).stop().await;
+    until_refusal(&stage, "", "node-1 is down, so its disk may have events").await;
+    until_refusal(&stage, "&discard_events=true", "the members have changed").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

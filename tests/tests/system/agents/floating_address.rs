@@ -18,8 +18,10 @@ const DEADLINE: Duration = SingleAddress::DEADLINE;
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow, needs root and keepalived"]
 async fn address_follows_silent_draining_and_returning_hosts() {
-    let mut site =
-        SingleAddress::floating(PROGRAM, Settings::new(), &[SingleAddress::BUSY, "--transport=tcp,udp"]).await;
+    // A startup over UDP is lost if the address moves at that moment. Tuned agents repeat it after 10 s instead of 60 s.
+    // With this keepalive interval, they still wait 60 s for a silent server, so only a takeover can move them in time.
+    let options = [SingleAddress::BUSY, "--transport=tcp,udp", "--tuned", "--notify=20s", "--no-renewal"];
+    let mut site = SingleAddress::floating(PROGRAM, Settings::new(), &options).await;
     let first = site.settled(0, None).await;
 
     // The silent host keeps the address too, so this is also a partition with two holders.

@@ -38,7 +38,8 @@ const MEMORY_CAP: u64 = 512 * MIB;
 /// Limit for the log entries in each second, with those of the administrator and of the other agents.
 const MAX_ENTRIES_PER_SECOND: u64 = 50;
 
-/// Starts a node with default limits. Its analysis daemon is absent, so all events wait in the spool.
+/// Starts a node with default limits. Its analysis daemon is absent, so all events wait in the spool. Only the
+/// spool has a lower limit, so that the flood can fill it. By default it takes half of the free disk space.
 async fn start() -> Cluster {
     let settings = Settings::new()
         .single()
@@ -48,7 +49,8 @@ async fn start() -> Cluster {
         .with("https_agents.key", "../server.key")
         .with("enrollment.certificate", "../server.pem")
         .with("enrollment.key", "../server.key")
-        .with("events.socket", "queue");
+        .with("events.socket", "queue")
+        .with("events.spool_size", "1GiB");
     let cluster = Cluster::start(PROGRAM, settings).await;
     cluster.at_newest_level().await;
     cluster

@@ -170,6 +170,8 @@ async fn history_is_equal_and_survives_a_restart_of_all_nodes() {
     (0..cluster.size()).for_each(|number| cluster.node_mut(number).start());
     cluster.ready().await;
     let after = history(&cluster, "the failure has a mark", |history| history["marks"][1].is_object()).await;
-    assert_eq!((total(&after, "restarts"), &after["marks"][0]), (4, &before["marks"][0]));
+    // A failure is dated to the node's last sign of life, which may precede the mark of the restart.
+    let of_restart = after["marks"].as_array().and_then(|marks| marks.iter().find(|mark| mark["kind"] == "rollout"));
+    assert_eq!((total(&after, "restarts"), of_restart), (4, Some(&before["marks"][0])));
     assert!((total(&before, "events")..=sent).contains(&total(&after, "events")), "no event is lost or counted twice");
 }

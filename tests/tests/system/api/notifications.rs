@@ -60,7 +60,7 @@ fn mail(receiver: &MailReceiver) -> Table {
     mail
 }
 
-/// Checks the signature as `docs/operations/notifications.md` describes it.
+/// Checks the signature as `docs/reference/notifications.md` describes it.
 fn assert_signed(request: &WebhookRequest) {
     let header = &request.headers["muster-signature"];
     let (time, signature) = header.strip_prefix("t=").and_then(|rest| rest.split_once(",v1=")).expect("both parts");
@@ -320,4 +320,23 @@ async fn webhook_uses_its_proxy_and_waits_for_retry_after() {
     for secret in [PASSWORD.to_owned(), STANDARD.encode(format!("unknown:{PASSWORD}"))] {
         assert!(!log.contains(&secret), "{log}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn node_without_a_quorum_sends_the_message_itself() {
+    let receiver = WebhookReceiver::start().await;
+    let mut cluster = Cluster::start(PROGRAM, settings(&receiver)).await;
+    cluster.at_newest_level().await;
+    for node in [1, 2] {
+        cluster.node_mut(node).kill().await;
+    }
+    let request = until("the message has arrived", DEADLINE, async || {
+        let mut requests = receiver.requests().into_iter();
+        requests.find(|request| request.text("kind") == "no_quorum").ok_or("no message".to_owned())
+    })
+    .await;
+    assert_signed(&request);
+    assert_eq!(request.text("title"), format!("No quorum on {}", cluster.node(0).layout().name()));
+    assert_eq!(request.text("severity"), "critical");
 }

@@ -17,7 +17,11 @@ const DEADLINE: Duration = Duration::from_secs(60);
 const DIRECTORY: &str = "backups";
 
 fn with_backups(settings: Settings, interval: &str) -> Settings {
-    settings.with("backup.directory", DIRECTORY).with("backup.interval", interval).with("backup.unencrypted", true)
+    settings
+        .with("backup.enabled", true)
+        .with("backup.directory", DIRECTORY)
+        .with("backup.interval", interval)
+        .with("backup.unencrypted", true)
 }
 
 fn directory(cluster: &Cluster, node: usize) -> PathBuf {
@@ -53,6 +57,22 @@ async fn problems(api: &Api, kinds: &[&str]) -> Vec<Value> {
         if is_equal { Ok(found) } else { Err(format!("{found:?}")) }
     })
     .await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn generated_key_is_a_problem_until_it_is_moved() {
+    let cluster = Cluster::start(PROGRAM, Settings::new().single().with("backup.interval", "1s")).await;
+    for is_there in [true, false] {
+        until("the problem follows the key", DEADLINE, async || {
+            let response = cluster.api(0).get("/v1/problems").await.map_err(|error| format!("{error:?}"))?;
+            let listed = response.body["problems"].to_string();
+            if listed.contains("exposed_backup_key") == is_there { Ok(()) } else { Err(listed) }
+        })
+        .await;
+        if is_there {
+            fs::remove_file(cluster.node(0).layout().data_dir.join("backup.key")).expect("the key exists");
+        }
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -110,7 +110,7 @@ async fn new_nodes_replace_the_leader_and_a_wiped_node() {
     let fifth = cluster.join();
     let address = cluster.node(fifth).layout().peers.to_string();
     let wiped_id = (wiped + 1).to_string();
-    let replace = ["replace", "--old", &wiped_id, "--new", "5", "--peer-address", &address];
+    let replace = ["replace", "--old", &wiped_id, "--new", "5", "--peer-address", &address, "--discard-events"];
     let table = done(&cluster, via, &replace).await;
     assert!(table.lines().any(|line| line.starts_with("5 ") && line.contains("follower")), "{table}");
     assert_eq!(table.lines().count(), 5, "expected the header, three members and the summary: {table}");

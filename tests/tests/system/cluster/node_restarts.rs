@@ -60,7 +60,7 @@ fn password_file(cluster: &Cluster) -> String {
     file.to_str().expect("the path is UTF-8").to_owned()
 }
 
-/// Runs `muster cluster wait` with the options of `docs/operations/runbook.md`, and checks that all agents are connected.
+/// Runs `muster cluster wait` with the options of `docs/operations/compose.md`, and checks that all agents are connected.
 async fn wait_for_agents(cluster: &Cluster) {
     done(cluster, 0, &["wait", "--password-file", &password_file(cluster)]).await;
     let connected = members(cluster, "connected_agents").await.expect("the nodes respond");
@@ -111,7 +111,7 @@ async fn rolling_restart_keeps_writes_and_ends_with_the_leader() {
     cluster.check_events(&fleet).await;
 }
 
-/// Runs the loop in `docs/operations/runbook.md`, section "Upgrade or restart".
+/// Runs the loop in `docs/operations/upgrade.md`, section "Upgrade muster".
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow"]
 async fn manual_rolling_restart_brings_all_agents_back() {

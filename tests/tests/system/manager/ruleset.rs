@@ -127,6 +127,22 @@ async fn only_a_valid_change_reaches_a_host_that_was_down() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn host_with_a_stray_file_passes_the_trial_on() {
+    let site = Site::start().await;
+    expect_exit(&site.muster(&["import", "--ruleset"], &site.home(0).join("etc")).await, 0);
+    site.until_states(["loaded", "loaded"]).await;
+    fs::write(site.home(0).join("etc/rules/parent.xml"), "parent ").expect("a file");
+    site.analysisd(1).daemon().refuses = Some("child");
+    let (_, refused) = site.upload("a.xml", "child ").await;
+    assert!(refused["error"] == 1 && refused.to_string().contains(REFUSAL), "{refused}");
+    assert_eq!(site.read(0, "rules/a.xml"), None);
+
+    fs::write(site.home(1).join("etc/rules/parent.xml"), "parent ").expect("a file");
+    let (_, accepted) = site.upload("b.xml", "b ").await;
+    assert_eq!(accepted["error"], 0, "the last host tries the change despite its file: {accepted}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn second_host_reloads_only_after_the_first() {
     let site = Site::start().await;
     site.analysisd(0).daemon().is_held = true;
@@ -204,6 +220,10 @@ async fn ruleset_is_imported_pulled_and_pushed() {
     assert!(status.contains("Files: etc/rules/own.xml."), "{status}");
     let again = expect_exit(&site.muster(&["import", "--ruleset"], &master.join("etc")).await, 0);
     assert!(again.contains("0 imported, 2 unchanged"), "{again}");
+    fs::write(master.join("etc/rules/bad.xml"), BAD).expect("a file");
+    let refused = site.muster(&["import", "--ruleset"], &master.join("etc")).await;
+    expect_exit(&refused, 65);
+    assert!(String::from_utf8_lossy(&refused.stderr).contains(REFUSAL), "a later import has a trial: {refused:?}");
 
     let work = site.directory.path().join("work");
     assert_eq!(expect_exit(&site.muster(&["ruleset", "pull"], &work).await, 0), "files: 2 written, 0 unchanged\n");

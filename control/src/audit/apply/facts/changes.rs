@@ -176,6 +176,7 @@ impl<'a> Transition<'a> {
             upgrade: _,
             triggered: _,
             direct: _,
+            selected: _,
         } = issue;
         let (selector, listed, groups, nodes): (_, _, &[_], &[_]) = match selector {
             Selector::All => (SelectorKind::All, None, &[], &[]),

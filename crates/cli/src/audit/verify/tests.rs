@@ -66,6 +66,14 @@ fn intact_stream_files_pass_verification() {
 }
 
 #[test]
+fn summary_counts_the_records_before_the_first_one() {
+    let lines = stream("ops");
+    let text = |lines: &[String]| summary(&check(lines).unwrap(), 0);
+    assert!(text(&lines[2..]).contains("\nearlier records that were not checked: 2\n"));
+    assert!(!text(&lines).contains("not checked"));
+}
+
+#[test]
 fn the_first_missing_or_changed_record_is_named() {
     let edited = |number: usize, edit: &dyn Fn(&str) -> String| {
         let mut lines = stream("ops");

@@ -3,6 +3,9 @@
 //! An agent would notice the takeover only at its next write, and lose that event. The new holder therefore sends one SYN
 //! with the addresses and ports of the old connection. The agent's kernel replies with an ACK, and this host's kernel
 //! answers that with a valid reset (RFC 9293, section 3.5.1). This needs no privileges, and ends no connection to this host.
+//!
+//! The node sends each SYN once, and does not check its effect. NAT and stateful firewalls drop the SYN, so an agent
+//! behind them notices the takeover only at its next event or keepalive.
 
 use std::io;
 use std::net::SocketAddr;

@@ -53,7 +53,7 @@ const DEFERRED_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) struct SessionManagerTask {
     finish: CancellationToken,
     task: JoinHandle<()>,
-    delayed_alerts: StateFile,
+    pending_alerts: StateFile,
 }
 
 /// A finished attempt to propose a batch.
@@ -102,7 +102,7 @@ impl SessionManagerTask {
         packages: Arc<Packages>,
         metrics: Metrics,
     ) -> (SessionManagerHandle, Self) {
-        let (alerts, delayed_alerts) = DisconnectionAlerts::start(replica.node_id(), events, config);
+        let (alerts, pending_alerts) = DisconnectionAlerts::start(replica.node_id(), events, config);
         let GatewayConfig { agents: config, upgrades, uncommitted, .. } = config.clone();
         let (inputs, receiver) = mpsc::channel(INPUT_BACKLOG);
         let finish = CancellationToken::new();
@@ -130,7 +130,7 @@ impl SessionManagerTask {
             gates: Default::default(),
         };
         let task = tokio::spawn(driver.run(receiver, finish.clone()));
-        (handle, Self { finish, task, delayed_alerts })
+        (handle, Self { finish, task, pending_alerts })
     }
 
     /// Stops the session manager when all updates are in the log, or at `deadline`. Close the connections first.
@@ -141,7 +141,7 @@ impl SessionManagerTask {
             tracing::warn!("shutdown timeout reached, pending agent updates are lost");
             abort.abort();
         }
-        self.delayed_alerts.store().await;
+        self.pending_alerts.store().await;
     }
 }
 
@@ -149,6 +149,7 @@ impl Driver {
     async fn run(mut self, mut inputs: mpsc::Receiver<Input>, finish: CancellationToken) {
         // Subscribe before the first session opens, so that no event about a session is missed.
         let mut notices = self.replica.notices_about(|event| !matches!(event, Event::AgentEnrolled { .. }));
+        self.alerts.catch_up(&self.replica.view().control);
         let [mut seen, mut sweep, mut request_checks, mut deferred_checks] = [
             self.config.seen_interval.max(Duration::from_millis(1)),
             sweep_interval(&self.config),
@@ -168,7 +169,7 @@ impl Driver {
             self.propose();
             self.check_group_files();
             if finishing && inputs.is_empty() && self.manager.is_settled() {
-                return;
+                return self.alerts.raise_all(&self.replica.view().control);
             }
             let reopens = self.gates.iter().filter_map(|gate| gate.opens_at).min();
             tokio::select! {
@@ -218,6 +219,7 @@ impl Driver {
                 () = finish.cancelled(), if !finishing => {
                     finishing = true;
                     self.manager.flush_keepalives();
+                    // The stop may time out before the updates are in the log.
                     self.alerts.raise_all(&self.replica.view().control);
                 }
             }
@@ -230,9 +232,12 @@ impl Driver {
         match notice {
             Notice::Applied { events, .. } => {
                 self.manager.applied(&events, &view.control);
-                self.alerts.applied(&events, &view.control, self.replica.now());
+                self.alerts.applied(&events, &view.control);
             }
-            Notice::Lagged => self.manager.jumped(&view.control),
+            Notice::Lagged => {
+                self.manager.jumped(&view.control);
+                self.alerts.catch_up(&view.control);
+            }
         }
     }
 

@@ -207,28 +207,32 @@ async fn delayed_alert_is_raised_only_if_the_agent_stays_away() {
 }
 
 #[tokio::test]
-async fn delayed_alert_outlasts_a_kill_of_its_node() {
-    let directory = tempfile::tempdir().unwrap();
-    let (state, file) = (directory.path().to_owned(), directory.path().join("delayed-alerts"));
-    let mut site = Site::start_with(1, 1, |config| {
-        config.state_dir = Some(state.clone());
-        config.agents.disconnection_time = Duration::from_millis(500);
-        config.agents.disconnection_alert_time = Duration::from_secs(3_600);
-    })
-    .await;
-    let identity = site.enroll("web-01").await;
-    let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
-    agent.startup().await;
-    let left_by_a_kill = until("the alert is stored", || async { std::fs::read(&file).ok() }).await;
-    site.stop_gateway(1).await;
-    assert!(!file.exists(), "a stop raises the alert");
+async fn alert_outlasts_a_kill_of_its_node() {
+    for delay in [Duration::ZERO, Duration::from_secs(3_600)] {
+        let directory = tempfile::tempdir().unwrap();
+        let (state, file) = (directory.path().to_owned(), directory.path().join("pending-alerts"));
+        let mut site = Site::start_with(1, 1, |config| {
+            config.state_dir = Some(state.clone());
+            config.agents.disconnection_time = Duration::from_millis(500);
+            config.agents.disconnection_alert_time = delay;
+        })
+        .await;
+        // The node is killed before it writes the file again, and before any analysis daemon has the alert.
+        let left_by_a_kill = until("the period is stored", || async { std::fs::read(&file).ok() }).await;
+        let identity = site.enroll("web-01").await;
+        let mut agent = Agent::connect(site.gateway(1).channel_address(), &identity).await;
+        agent.startup().await;
+        site.until_agent(agent.id(), "the agent is disconnected", |agent| agent.status == Status::Disconnected).await;
+        site.stop_gateway(1).await;
+        assert!(!file.exists(), "a stop misses no alert");
 
-    std::fs::write(&file, left_by_a_kill).unwrap();
-    let analysis = UnixDatagram::bind(state.join("queue")).unwrap();
-    site.start_gateway(1, |config| {
-        (config.state_dir, config.events.socket) = (Some(state.clone()), Some(state.join("queue")));
-        config.agents.disconnection_alert_time = Duration::from_secs(1);
-    })
-    .await;
-    assert!(read(&analysis).await.ends_with("Agent disconnected: 'web-01-any'."));
+        std::fs::write(&file, left_by_a_kill).unwrap();
+        let analysis = UnixDatagram::bind(state.join("queue")).unwrap();
+        site.start_gateway(1, |config| {
+            (config.state_dir, config.events.socket) = (Some(state.clone()), Some(state.join("queue")));
+            config.agents.disconnection_alert_time = delay.min(Duration::from_secs(1));
+        })
+        .await;
+        assert!(read(&analysis).await.ends_with("Agent disconnected: 'web-01-any'."));
+    }
 }

@@ -2,13 +2,15 @@
 
 use std::time::Duration;
 
-use muster_control::{AgentSet, Change, CommandKind, Control, Millis, Reason, RemoveAgents, Stage, Status, StatusCode};
-use muster_wazuh::v4::{Cipher, FromAgent, Startup, ToAgent};
+use muster_control::{
+    AgentSet, Change, CommandKind, Control, Millis, Reason, RemoveAgents, Stage, Status, StatusCode, Timestamp,
+};
+use muster_wazuh::v4::{Cipher, FromAgent, Numbering, SenderCounter, Startup, ToAgent};
 use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::support::v4::{Agent, Dialect, Site, Transport};
-use crate::support::{TIMEOUT, free_address};
+use crate::support::{TIMEOUT, free_address, until};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn agent_is_pending_after_the_ack_and_active_after_a_message() {
@@ -83,16 +85,14 @@ async fn events_before_a_reconnect_are_not_lost() {
 async fn trap_6_4_moved_agent_is_owned_by_its_new_node() {
     let site = Site::start_with(3, 2, |_| {}).await;
     let identity = site.enroll("web-01").await;
-    let (mut agents, mut last_received) = (Vec::new(), None);
+    let mut agents = Vec::new();
     for round in 0..6 {
         let number = round % 2 + 1;
         let here = site.replica().view().index;
         site.replicas.node(number).view_at(here, Instant::now() + TIMEOUT).await.unwrap();
         let mut agent = Agent::connect(site.gateway(number).channel_address(), &identity).await;
-        agent.last_received = last_received; // counters grow, also across nodes
         agent.startup().await;
         agent.keepalive().await;
-        last_received = agent.last_received;
         site.until_agent(agent.id(), "the agent is active on this node", |agent| {
             agent.status == Status::Active && agent.session_node().is_some_and(|node| node.get() == number as u64)
         })
@@ -106,6 +106,28 @@ async fn trap_6_4_moved_agent_is_owned_by_its_new_node() {
         }
     }
     agents[5].keepalive().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn counters_of_all_nodes_follow_the_cluster_time() {
+    let site = Site::start_with(3, 2, |_| {}).await;
+    let identity = site.enroll("web-01").await;
+    let (here, mut last_received) = (site.replica().view().index, None);
+    for number in [1, 2, 1] {
+        let replica = site.replicas.node(number);
+        replica.view_at(here, Instant::now() + TIMEOUT).await.unwrap();
+        // Between two entries, each node estimates the cluster time. Only the time in the log is the same for all nodes.
+        until("the time in the log has passed the last counter", || async move {
+            let time = replica.view().control.clock().since(Timestamp::default());
+            let lowest = Numbering { noise: 0, ..SenderCounter::at_time(time.into()).next() };
+            (last_received < Some(lowest)).then_some(())
+        })
+        .await;
+        let mut agent = Agent::connect(site.gateway(number).channel_address(), &identity).await;
+        agent.last_received = last_received; // each message must have a higher counter
+        agent.startup().await;
+        last_received = agent.last_received;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,4 +1,4 @@
-use muster_control::{Change, EnrollAgent, FileContent, FilePath, PutGroupFile, RenameAgent, Shared};
+use muster_control::{Change, RenameAgent, Shared};
 
 use super::*;
 use crate::mirror::testing::{NOW, State};
@@ -93,18 +93,17 @@ fn rename_changes_the_row() {
 }
 
 #[test]
-fn agent_that_waits_for_a_group_loses_its_last_one() {
+fn agent_that_waits_for_the_default_group_is_in_the_waiting_group() {
     let mut state = State::new();
-    let group = state.create_group("default");
-    let content = FileContent::new(&b"<agent_config><secret_key>abc</secret_key></agent_config>"[..]);
-    state.apply(Change::PutGroupFile(PutGroupFile { group, path: FilePath::agent_conf(), content, keep: false }));
-    let enrollment = EnrollAgent::new("web-01".parse().unwrap(), KEY.parse().unwrap());
-    state.apply(Change::EnrollAgent(EnrollAgent { is_anonymous: Some(true), ..enrollment }));
+    state.enroll_waiting("web-01", KEY);
     state.connect(AGENT, AgentInfo::default());
-    let cleared = json!({ "mode": "override", "sync_status": "synced", "data": [{ "id": 1, "groups": [] }] });
-    let row = Row { group: "cloud".to_owned(), ..active().1 };
-    assert_eq!(requests(&state, Some(row), 0), [("global set-agent-groups".to_owned(), cleared)]);
-    assert_eq!(requests(&state, Some(Row { group: String::new(), memberships: 0, ..active().1 }), 0), []);
+    let data = [json!({ "id": 1, "groups": ["muster-waiting"] })];
+    let moved = json!({ "mode": "override", "sync_status": "synced", "data": data });
+    let row = |group: &str| Row { group: group.to_owned(), memberships: usize::from(!group.is_empty()), ..active().1 };
+    for group in ["cloud", ""] {
+        assert_eq!(requests(&state, Some(row(group)), 0), [("global set-agent-groups".to_owned(), moved.clone())]);
+    }
+    assert_eq!(requests(&state, Some(row("muster-waiting")), 0), []);
 }
 
 #[test]

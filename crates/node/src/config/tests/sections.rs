@@ -7,10 +7,11 @@ use crate::serve::files;
 #[test]
 fn wrong_backup_settings_name_their_key() {
     let parse = |text: &str| parse(&format!("{MINIMAL}[backup]\n{text}")).map(|config| config.backup);
-    assert!(parse("").unwrap().is_none());
+    assert!(parse("enabled = false").unwrap().is_none());
+    let default = parse("").unwrap().unwrap();
+    assert!(default.generates_key && !default.lacks_key && default.directory.ends_with("backups"), "{default:?}");
     assert_eq!(parse("directory = 'b'").unwrap().unwrap().directory, Path::new("/etc/muster/b"));
     for (text, expected) in [
-        ("keep = 3", "backup.directory is required"),
         ("directory = 'b'\nkeep = 0", "backup.keep = 0: must be at least 1"),
         ("directory = 'b'\ninterval = '0s'", "backup.interval = 0ms: must be at least 1s"),
         ("directory = 'b'\nrecipients = ['AGE-SECRET-KEY-1XYZ']", "recipient 1 is a private key"),

@@ -76,6 +76,15 @@ fn public_addresses_follow_hosts_ports_and_machines() {
 }
 
 #[test]
+fn texts_name_places_outside_the_container() {
+    let project = Project::parse_from(["admin", "--state-name=/srv/state", "--services=first,second"]);
+    assert_eq!(
+        project.show_text("Take /state/backup.key. It is in /volumes/node-2/data/data/before."),
+        "Take /srv/state/backup.key. It is in the volume of second, in data/before."
+    );
+}
+
+#[test]
 fn lost_volumes_do_not_start_an_empty_cluster() {
     let mounts = Mounts::new();
     mounts.set_up(&[]).unwrap();

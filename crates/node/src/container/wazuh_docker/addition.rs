@@ -40,6 +40,9 @@ pub(super) const THIRD_VOLUMES: [(&str, &str); 11] = [
 
 const IMAGE: &str = "${MUSTER_IMAGE:-muster:latest}";
 
+/// Directory with the secrets and backups. Without the variable, Docker would create empty folders in the root directory.
+const STATE: &str = "${MUSTER_STATE:?run install.sh again}";
+
 const HEADER: &str =
     "# Written by install.sh of muster, which replaces this file at each run: see docs/operations/containers.md.\n";
 
@@ -76,7 +79,7 @@ impl Addition<'_> {
     }
 
     fn admin(&self) -> Value {
-        let mounts = ["./muster:/state", "muster-login:/root"].into_iter();
+        let mounts = [format!("{STATE}:/state"), "muster-login:/root".to_owned()].into_iter();
         json!({
             "image": IMAGE,
             "entrypoint": ["muster", "container", "admin"],
@@ -90,10 +93,10 @@ impl Addition<'_> {
                 "HOME": "/root",
                 "MUSTER_SERVICES": self.layout.nodes.join(","),
                 "MUSTER_NODE_USER": "${MUSTER_NODE_USER:-999:999}",
-                "MUSTER_STATE_NAME": "muster",
+                "MUSTER_STATE_NAME": STATE,
             },
             "networks": self.own.service(self.layout.managers[0]).networks(),
-            "volumes": mounts.chain(self.admin_mounts.iter().map(String::as_str)).collect::<Vec<_>>(),
+            "volumes": mounts.chain(self.admin_mounts.iter().cloned()).collect::<Vec<_>>(),
         })
     }
 
@@ -104,12 +107,12 @@ impl Addition<'_> {
         let networks: Map<String, Value> = manager.networks().into_iter().map(alias).collect();
         let mut mounts = vec![
             "muster-program:/opt/muster:ro".to_owned(),
-            format!("./muster/secrets/node-{number}:{SECRETS}:ro"),
+            format!("{STATE}/secrets/node-{number}:{SECRETS}:ro"),
             format!("muster-node-{number}:{DATA}"),
         ];
         // The operator's own place for the backups stays. Otherwise they go to a folder, which `down -v` does not delete.
         if manager.source_of(BACKUPS).is_none() {
-            mounts.push(format!("./muster/backups:{BACKUPS}"));
+            mounts.push(format!("{STATE}/backups:{BACKUPS}"));
         }
         if name == THIRD {
             mounts.extend(THIRD_VOLUMES.map(|(volume, target)| format!("{volume}:{target}")));
@@ -168,7 +171,7 @@ fn program() -> Value {
 
 /// Returns the mounts that give `admin` the nodes' data and backups, and the first manager's agents. From these, a restore learns
 /// the enrollments and removals after the backup. The operator's files may have moved each of them.
-pub(super) fn admin_mounts(layout: Layout, merged: &Model, directory: &Path) -> Vec<String> {
+pub(super) fn admin_mounts(layout: Layout, merged: &Model, directory: &Path, state: &Path) -> Vec<String> {
     let data = layout.numbered().map(|(number, node)| (node, DATA, format!("/volumes/node-{number}/data")));
     let of_first = [
         (BACKUPS, "/state/backups"),
@@ -177,7 +180,9 @@ pub(super) fn admin_mounts(layout: Layout, merged: &Model, directory: &Path) -> 
     ];
     let places = data.chain(of_first.map(|(in_node, in_admin)| (layout.nodes[0], in_node, in_admin.to_owned())));
     let mount = |(node, in_node, in_admin): (&str, &str, String)| {
-        let source = merged.service(node).source_of(in_node)?;
+        // The usual place of the backups is mounted with the state directory.
+        let source =
+            merged.service(node).source_of(in_node).filter(|source| Path::new(source) != state.join("backups"))?;
         // A relative path stays right if the project is moved.
         let relative = Path::new(&source).strip_prefix(directory).map(|path| format!("./{}", path.display()));
         Some(format!("{}:{in_admin}", relative.unwrap_or_else(|_| source.clone())))
@@ -213,7 +218,7 @@ mod tests {
     fn added_to(own: &str, has_bind: bool) -> Model {
         let (own, worker_file) = (&Model::parse(own).unwrap(), "docker-compose.yml".to_owned());
         let addition = Addition { layout: Layout::MULTI_NODE, own, has_bind, worker_file, admin_mounts: Vec::new() };
-        Model::parse(&addition.render()).unwrap()
+        Model::parse(&addition.render().replace(STATE, "/state")).unwrap()
     }
 
     #[test]
@@ -236,12 +241,15 @@ mod tests {
     fn own_place_for_backups_stays() {
         let added = added_to("services: { wazuh.master: { volumes: ['/nfs:/var/lib/muster-backups'] } }", false);
         let sources = [MASTER, WORKER].map(|node| added.service(node).source_of(BACKUPS));
-        assert_eq!(sources, [None, Some("./muster/backups".to_owned())]);
+        assert_eq!(sources, [None, Some("/state/backups".to_owned())]);
 
         let merged =
             "services: { wazuh.manager: { volumes: ['/siem/data:/var/lib/muster', 'old:/var/lib/muster-backups'] } }";
-        let mounts = admin_mounts(Layout::SINGLE_NODE, &Model::parse(merged).unwrap(), Path::new("/siem"));
-        assert_eq!(mounts, ["./data:/volumes/node-1/data", "old:/state/backups"]);
+        let mounts = |merged: &str| {
+            admin_mounts(Layout::SINGLE_NODE, &Model::parse(merged).unwrap(), Path::new("/siem"), Path::new("/srv"))
+        };
+        assert_eq!(mounts(merged), ["./data:/volumes/node-1/data", "old:/state/backups"]);
+        assert_eq!(mounts(&merged.replace("old", "/srv/backups")), ["./data:/volumes/node-1/data"]);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Writes the folder `muster/` and `.env`, and replaces the published API password.
+//! Writes the secrets, the folder `muster/` and `.env`, and replaces the published API password.
 
 use std::fs;
 use std::io::{self, Write as _};
@@ -31,7 +31,7 @@ pub(super) fn write(project: &Project, plan: &Plan, hosts: &[String]) -> anyhow:
     let write_public =
         |name: &str, text: &str| replace(&path(name), text).with_context(|| format!("cannot write {name}"));
     fs::create_dir_all(path("muster")).context("cannot create the folder muster")?;
-    let secrets = Secrets::new(&path("muster"));
+    let secrets = Secrets::new(&project.state);
     write_secrets(&secrets, project, plan.layout, hosts)?;
     if plan.layout.balancer.is_some() && !path("muster/nginx.conf").exists() {
         write_public("muster/nginx.conf", NGINX_CONF)?;
@@ -129,7 +129,8 @@ fn without_published_password(project: &Project, file: &Path, text: &str, passwo
         ));
         return None;
     }
-    println!("{file} gets the API password in muster/secrets/wazuh-wui-password, instead of the published one");
+    let state = project.state.display();
+    println!("{file} gets the API password in {state}/secrets/wazuh-wui-password, instead of the published one");
     Some(text.replace(PUBLISHED_PASSWORD, password))
 }
 

@@ -12,6 +12,9 @@ use serde_json::{Map, Value};
 /// The services and networks of a project.
 #[derive(Debug, Deserialize, PartialEq)]
 pub(super) struct Model {
+    /// Name of the project. Compose 1 does not print it.
+    #[serde(default)]
+    pub(super) name: Option<String>,
     #[serde(default)]
     pub(super) services: BTreeMap<String, Service>,
     #[serde(default)]

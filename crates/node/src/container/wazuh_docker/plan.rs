@@ -47,7 +47,7 @@ impl Plan {
             addition.worker_file = project.draft("worker.yaml", copy)?;
             merged = project.merge_with(&addition.render());
         }
-        addition.admin_mounts = admin_mounts(layout, &merged.context(MISFIT)?, &project.directory);
+        addition.admin_mounts = admin_mounts(layout, &merged.context(MISFIT)?, &project.directory, &project.state);
         let merged = project.merge_with(&addition.render()).context(MISFIT)?;
         checks::common_network(layout, &merged)?;
         if layout == Layout::MULTI_NODE {

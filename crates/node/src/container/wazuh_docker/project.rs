@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, bail, ensure};
+use muster_cli::input::local_path::expand;
 use muster_cli::private_files::write_private;
 use tempfile::TempDir;
 
@@ -28,11 +29,15 @@ services:
       separator: "${COMPOSE_PATH_SEPARATOR:-:}"
       image: "${MUSTER_IMAGE:-muster:latest}"
       bind: "${MUSTER_BIND:-}"
+      state: "${MUSTER_STATE:-}"
+      name: "${COMPOSE_PROJECT_NAME:-}"
 "#;
 
 /// A project before the change.
 pub(super) struct Project {
     pub(super) directory: PathBuf,
+    /// Directory with the secrets and backups.
+    pub(super) state: PathBuf,
     /// The new `COMPOSE_FILE`. If it has [`OUR_FILE`] already, that file keeps its place.
     pub(super) files: Vec<String>,
     /// Whether `COMPOSE_FILE` has [`OUR_FILE`] already.
@@ -43,6 +48,8 @@ pub(super) struct Project {
     pub(super) model: Model,
     /// Content of `.env`.
     pub(super) env: String,
+    /// The new `MUSTER_STATE`.
+    state_name: String,
     separator: String,
     image: String,
     compose: Compose,
@@ -57,7 +64,7 @@ struct Compose {
 impl Project {
     /// Reads the project in a directory.
     pub(super) fn read(directory: &Path, command: &str) -> anyhow::Result<Self> {
-        for name in ["COMPOSE_FILE", "COMPOSE_ENV_FILES", "MUSTER_BIND"] {
+        for name in ["COMPOSE_FILE", "COMPOSE_ENV_FILES", "MUSTER_BIND", "MUSTER_STATE"] {
             let is_unset = std::env::var_os(name).is_none_or(|value| value.is_empty());
             ensure!(is_unset, "{name} is set in this shell, but must apply in every shell: move its settings to .env");
         }
@@ -71,8 +78,10 @@ impl Project {
         let variables = compose.draft("variables.yaml", VARIABLES)?;
         let variables =
             compose.merge(&["--project-directory", ".", "--file", &variables]).context("cannot read .env")?;
-        let [listed, separator, image, bind] = ["files", "separator", "image", "bind"]
-            .map(|name| variables.service("variables").environment.get(name).cloned().flatten().unwrap_or_default());
+        let [listed, separator, image, bind, state, project_name] =
+            ["files", "separator", "image", "bind", "state", "name"].map(|name| {
+                variables.service("variables").environment.get(name).cloned().flatten().unwrap_or_default()
+            });
 
         let is_same = |file: &Path, other: &str| {
             let [file, other] = [directory.join(file), directory.join(other)].map(|path| path.canonicalize().ok());
@@ -104,7 +113,14 @@ impl Project {
         let is_here = Path::new(first).parent().is_some_and(|parent| is_same(parent, "."));
         ensure!(is_here, "the first file of COMPOSE_FILE, {first}, must be in {}", directory.display());
         files.insert(place, OUR_FILE.to_owned());
-        Ok(Self { directory, files, has_muster, has_bind: !bind.is_empty(), model, env, separator, image, compose })
+        let state_name = if state.is_empty() {
+            default_state(&directory, model.name.as_deref().unwrap_or(&project_name))?
+        } else {
+            state
+        };
+        let state = directory.join(expand(Path::new(&state_name)).context("MUSTER_STATE")?);
+        let has_bind = !bind.is_empty();
+        Ok(Self { directory, state, files, has_muster, has_bind, model, env, state_name, separator, image, compose })
     }
 
     /// Returns the operator's Compose files.
@@ -128,7 +144,8 @@ impl Project {
         let files: Vec<&str> =
             self.files.iter().map(|file| if file == OUR_FILE { path } else { file.as_str() }).collect();
         let files = files.join(&self.separator);
-        with_variables(&self.env, &[("COMPOSE_FILE", files.as_str()), ("MUSTER_IMAGE", self.image.as_str())])
+        let variables = [("COMPOSE_FILE", &files), ("MUSTER_IMAGE", &self.image), ("MUSTER_STATE", &self.state_name)];
+        with_variables(&self.env, &variables.map(|(name, value)| (name, value.as_str())))
     }
 }
 
@@ -154,6 +171,15 @@ impl Compose {
         Model::parse(&String::from_utf8_lossy(&output.stdout))
             .with_context(|| format!("cannot read the output of `{} config`", self.command))
     }
+}
+
+/// Returns a place that outlasts the clone of wazuh-docker. It has the name of the project, as the volumes do. The path is
+/// absolute, because `~` is another directory with sudo.
+fn default_state(directory: &Path, project_name: &str) -> anyhow::Result<String> {
+    let folder = directory.file_name().unwrap_or_default().to_string_lossy();
+    let name = if project_name.is_empty() { &*folder } else { project_name };
+    let state = expand(Path::new(&format!("~/muster-state-{name}"))).context("set MUSTER_STATE in .env")?;
+    Ok(state.display().to_string())
 }
 
 /// Returns whether a line of `.env` sets this variable.

@@ -1,4 +1,7 @@
 //! The configuration of the service `muster-keepalived`.
+//!
+//! VRRP uses multicast, because hosts with different lists of unicast peers would hold an address twice during upgrades
+//! and joins.
 
 use std::fmt::Write as _;
 use std::net::IpAddr;

@@ -5,6 +5,8 @@ use std::time::{Duration, Instant};
 use anyhow::bail;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
+use crate::manager::steps::Fault;
+
 /// Time after which a wait shows its reason, or a new reason.
 const REPORT_AFTER: Duration = Duration::from_secs(3);
 
@@ -46,7 +48,7 @@ pub(in crate::host) async fn wait_for<T>(
     let (mut shown, mut shown_at) = (String::new(), start);
     loop {
         let reason = match attempt().await {
-            Err(error) if start.elapsed() < timeout => format!("{error:#}"),
+            Err(error) if start.elapsed() < timeout => reason_to_wait(&error),
             result => return result,
         };
         if shown_at.elapsed() >= if reason == shown { REPEAT_AFTER } else { REPORT_AFTER } {
@@ -55,4 +57,9 @@ pub(in crate::host) async fn wait_for<T>(
         }
         tokio::time::sleep((start.elapsed() / 4).clamp(Duration::from_millis(100), Duration::from_secs(2))).await;
     }
+}
+
+/// Leaves out the advice of a failed check, because a restart by hand would disturb a manager that is still starting.
+fn reason_to_wait(error: &anyhow::Error) -> String {
+    error.downcast_ref().map_or_else(|| format!("{error:#}"), Fault::cause)
 }

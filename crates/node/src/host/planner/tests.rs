@@ -61,7 +61,7 @@ fn successors((world, run): &Point) -> Result<Vec<(Event, Point)>, String> {
     };
     run.begin(step);
     let mut next = Vec::new();
-    if step != Step::RefuseOutdatedPlan {
+    if !world.refuses(step) {
         next.push((Event::Done(step), (world.after(step, Effect::Whole)?, Some(run.clone()))));
     }
     for effect in [Effect::Nothing, Effect::Partial, Effect::Whole] {
@@ -109,5 +109,5 @@ fn every_path_ends_with_a_working_host_and_one_authority() {
             });
         }
     }
-    assert_eq!((steps.len(), goals.len()), (35, 12), "each step fails, and each goal is reached from each origin");
+    assert_eq!((steps.len(), goals.len()), (36, 12), "each step fails, and each goal is reached from each origin");
 }

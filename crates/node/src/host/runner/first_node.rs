@@ -17,7 +17,7 @@ use crate::host::temporary_node::TemporaryNode;
 use crate::host::{invitation, machine};
 use crate::manager_users::ManagerUsers;
 use crate::new_passwords::PASSWORDS;
-use crate::restore::SeedArgs;
+use crate::restore::{SeedArgs, keep_enrollment_closed};
 
 /// Time in which a restored cluster has to create the join tokens.
 const TOKEN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -49,6 +49,9 @@ impl Runner<'_> {
             progress!("  {note}");
         }
         let config = self.machine.config()?;
+        if let Some(task) = keep_enrollment_closed(&mut saved, &config) {
+            progress!("  {task}");
+        }
         let owner = Account::of_owner(&config.node.data_dir)?;
         args.write(&mut saved, &config, &config.node.replica_dir(), &owner)
             .await

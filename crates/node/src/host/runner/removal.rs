@@ -1,7 +1,8 @@
 //! The last work of a node that leaves: the export of the group files, and its removal from the cluster.
 
+use std::collections::BTreeSet;
 use std::os::unix::process::CommandExt as _;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use muster_api::client::{MayBeApplied, WrongPassword, has_status};
@@ -10,9 +11,12 @@ use muster_cli::input::UsageError;
 use muster_manager::setup::{Attributes, safe_fs};
 use muster_raft::SavedState;
 use reqwest::StatusCode;
+use tokio::net::TcpStream;
 
 use super::Runner;
+use crate::certs::with_port;
 use crate::failure::without_prefix;
+use crate::host::address::CONNECT_TIMEOUT;
 use crate::host::group_files;
 use crate::host::machine::{self, CONFIG, STOP_TIMEOUT, wait_for};
 use crate::host::state::Membership;
@@ -45,8 +49,42 @@ impl Runner<'_> {
         Ok(if has_others { Membership::WithOthers } else { Membership::Last })
     }
 
+    /// Checks that no other node runs beside a manager that will assign agent ids. A node without a quorum counts too,
+    /// because it may get one back. A Wazuh worker does not listen on the port for peers, so a host that has left passes.
+    pub(super) async fn check_other_nodes(&mut self) -> anyhow::Result<()> {
+        // A manager with an unknown role counts as a master. The undo reports the error.
+        if !self.journal.becomes_master(self.machine, self.options.force).unwrap_or(true) {
+            return Ok(());
+        }
+        for address in self.other_peer_addresses()? {
+            let connected = tokio::time::timeout(CONNECT_TIMEOUT, TcpStream::connect(address.as_str())).await;
+            ensure!(
+                !matches!(connected, Ok(Ok(_))),
+                "another node or a Wazuh master responds at {address}, and this manager would assign the same agent ids; \
+                 run `muster host leave --local` on the other hosts first, or add --no-start to retire only this host"
+            );
+        }
+        Ok(())
+    }
+
+    /// Returns where other nodes may listen for peers. The configuration lacks the nodes that have joined later. The
+    /// state has their hosts but not their ports, so they get the port of this node.
+    fn other_peer_addresses(&self) -> anyhow::Result<BTreeSet<String>> {
+        let config = self.machine.config()?;
+        let at_own_port = |host: &str| with_port(host, config.peers.listen.port());
+        let configured = config.cluster.members.iter().filter(|member| member.node_id != config.node.id);
+        let mut addresses: BTreeSet<String> = configured.map(|member| member.address.clone()).collect();
+        // The export of the group files reports an unreadable state.
+        if let Ok(saved) = self.stored_state() {
+            let registered = saved.view.control.nodes().filter(|node| node.id != config.node.id);
+            addresses.extend(registered.map(|node| at_own_port(node.address.as_str())));
+        }
+        addresses.remove(&at_own_port(config.node.address.as_str()));
+        Ok(addresses)
+    }
+
     /// Writes the group files to the archive, either all or none.
-    pub(super) fn export_groups(&mut self) -> anyhow::Result<()> {
+    pub(super) async fn export_groups(&mut self) -> anyhow::Result<()> {
         let export = self.archive()?.join("groups");
         // An earlier attempt has stopped the node, and may have given a part of its export to the manager.
         if self.node.is_none() && export.exists() {
@@ -56,7 +94,10 @@ impl Runner<'_> {
         let fresh = export.with_added_extension("new");
         safe_fs::remove(&fresh)?;
         if self.node.is_some() {
-            machine::output(self.session()?.1.command("export")?.arg("--groups").arg(&fresh))?;
+            // The export cannot store a token. With a new one, it does not use up the refresh token of a stored login.
+            let login = self.session()?.1;
+            login.client.log_in(Instant::now()).await?;
+            machine::output(login.command("export")?.arg("--groups").arg(&fresh))?;
             group_files::check_complete(&fresh, &self.home()?)?;
         } else {
             match self.stored_state() {

@@ -1,6 +1,6 @@
 //! The steps that give a host back to Wazuh.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -102,6 +102,9 @@ impl Runner<'_> {
     pub(super) fn set_wazuh_master(&self) -> anyhow::Result<()> {
         let Some(master) = &self.journal.new_master else { return Ok(()) };
         let conf = OssecConf::read(&self.home()?)?;
+        if conf.cluster_name().is_none() {
+            return Ok(()); // a manager without a cluster is its own master
+        }
         let rebind = master.is_this_host && address::lost_bind_address(&conf).is_some();
         Ok(conf.set_master(&master.address, master.is_this_host, rebind)?)
     }
@@ -117,6 +120,7 @@ impl Runner<'_> {
 
     pub(super) fn archive_node(&mut self) -> anyhow::Result<()> {
         let archive = self.archive()?;
+        self.keep_generated_key(&archive)?;
         // The data directory may be a mount point, so its entries move one by one.
         let data = self.journal.data_dir.as_deref().map(safe_fs::entries).transpose()?.unwrap_or_default();
         machine::move_into(&archive.join("data"), data)?;
@@ -126,6 +130,20 @@ impl Runner<'_> {
         machine::move_into(&archive.join("config"), names.map(|name| self.machine.file(name)).collect())?;
         CopiedFiles::finish(self.machine)?;
         Ok(safe_fs::remove(&self.machine.file(journal::FILE))?)
+    }
+
+    /// Copies a generated backup key to `/etc/muster`, unless its backups move into the archive together with it.
+    fn keep_generated_key(&self, archive: &Path) -> anyhow::Result<()> {
+        let Some(data_dir) = &self.journal.data_dir else { return Ok(()) };
+        let backup = self.machine.config().ok().and_then(|config| config.backup);
+        if backup.is_some_and(|backup| backup.directory.starts_with(data_dir)) {
+            return Ok(());
+        }
+        let Some(key) = safe_fs::read_optional(&data_dir.join(BACKUP_KEY))? else { return Ok(()) };
+        // The name of the archive makes it unique: `backup.key` may be the key of other backups.
+        let copy = self.machine.file(&format!("backup-{}.key", archive.file_name().unwrap_or_default().display()));
+        progress!("Keeping the key of the backups as {}", copy.display());
+        Ok(safe_fs::write_private(&copy, &key)?)
     }
 
     /// Deletes the archive of a host that stays. It has only copies, which would be outdated next time.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use muster_gateway::v5::TlsIdentity;
 use muster_raft::PeerTls;
 
-use super::expiry::{Expiry, expiry};
+use super::expiry::{Expiry, ends, of_authorities};
 use super::role::Role;
 use crate::certs::Pair;
 
@@ -49,7 +49,14 @@ impl Contents {
     /// Returns the name of each certificate of a role, and when it expires.
     pub(super) fn ends(&self, role: Role) -> Vec<(&'static str, Expiry)> {
         let [name, authorities] = role.names();
-        expiry(&[(name, self.pair(role).map(|pair| pair.certificate.as_str())), (authorities, self.authorities(role))])
+        let chain = self.pair(role).map_or("", |pair| pair.certificate.as_str());
+        // The authorities of a stream verify its receiver, not this node's certificate.
+        let issued = if role == Role::Stream { "" } else { chain };
+        let last = self.authorities(role).and_then(|pem| of_authorities(pem, issued));
+        [(name, ends(chain).min()), (authorities, last)]
+            .into_iter()
+            .filter_map(|(name, end)| Some((name, end?)))
+            .collect()
     }
 
     /// Like [`Contents::ends`], but empty for a listener that uses the certificates of `[peers]`.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use muster_api::cluster::hosts::SharedSettings;
 use muster_control::{AgentVersion, Control, FeatureLevel, HostFacts, LocalEdit, ShortText, Timestamp};
 use muster_http::NodeHost;
-use muster_manager::setup::{OssecConf, SharedSection, manager_version};
+use muster_manager::setup::{InternalOptions, OssecConf, SharedSection, manager_version};
 use muster_manager::{Health, Home, Interface, ignored_edits};
 use muster_problems::Installation;
 use muster_raft::Replica;
@@ -41,6 +41,8 @@ pub(in crate::serve) struct HostWatch {
 #[derive(Default)]
 struct LoadedConf {
     conf: Option<OssecConf>,
+    /// The internal options that change alerts, as they were at the same time.
+    options: Option<String>,
     /// Identity of the socket that analysisd creates at each start.
     start: Option<(u64, i64, i64)>,
     /// Whether the file had already changed since that start when this process first read it.
@@ -89,7 +91,12 @@ impl HostWatch {
         let login = *self.dashboard_login.lock().unwrap_or_else(PoisonError::into_inner);
         let is_standby = !self.config.node.witness && self.leaves_agents_to_others(control);
         HostFacts {
-            settings: shared_settings::digests(&self.config, &self.sections, loaded.conf.as_ref()),
+            settings: shared_settings::digests(
+                &self.config,
+                &self.sections,
+                loaded.conf.as_ref(),
+                loaded.options.as_deref(),
+            ),
             collectors: collectors.map(|name| ShortText::truncated(&name)).collect(),
             has_authority_key: self.config.peers.ca_key.as_ref().is_some_and(|key| key.exists()),
             serves_dashboard: login.is_some_and(|at| at.elapsed() < DASHBOARD_COUNTS_FOR),
@@ -135,7 +142,8 @@ impl HostWatch {
         self.health.report(Interface::Setup, setup);
         if start.is_none() || start != loaded.start {
             let is_newer = |(_, seconds, _)| conf.path().metadata().is_ok_and(|file| file.mtime() > seconds);
-            *loaded = LoadedConf { conf: Some(conf.clone()), start, is_outdated: start.is_some_and(is_newer) };
+            let options = Some(InternalOptions::of_detection(home).unwrap_or_else(|_| "unreadable".to_owned()));
+            *loaded = LoadedConf { conf: Some(conf.clone()), options, start, is_outdated: start.is_some_and(is_newer) };
         }
         let is_loaded =
             |section| loaded.conf.as_ref().is_some_and(|it| it.canonical(section) == conf.canonical(section));

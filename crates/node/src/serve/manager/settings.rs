@@ -19,6 +19,7 @@ pub(crate) fn of(
     let password = enrollment.password.as_ref().map(|password| password.reveal().into());
     ManagerSettings {
         channel: channel.listen,
+        floating_addresses: config.floating.addresses.clone(),
         tcp: channel.has_tcp(),
         udp: channel.has_udp(),
         allow_higher_versions: agents.allow_higher_versions,

@@ -58,16 +58,13 @@ const INSTALLERS: [(&str, Installer, &str); 8] = [
         "certs/backup.key",
     ),
     (
-        // This is no installer, so its operator turns the backups on.
         "muster serve",
         Installer::Script(
             r#"muster certs authority --cluster muster --dir node
             muster certs node --cluster muster --dir node --node 1 --host 127.0.0.1
-            sed 's|/etc/muster/||; /^\[backup\]/,/^unencrypted/d' "$REPOSITORY/deploy/muster.example.toml" >node/muster.toml
-            age-keygen -o backup.key
-            block docs/operations/backups.md '[backup]' | with_recipient backup.key >>node/muster.toml"#,
+            sed 's|/etc/muster/||; /^\[backup\]/,/^unencrypted/d' "$REPOSITORY/deploy/muster.example.toml" >node/muster.toml"#,
         ),
-        "backup.key",
+        "var/lib/muster/backup.key",
     ),
     (
         "compose.yaml",
@@ -82,10 +79,10 @@ const INSTALLERS: [(&str, Installer, &str); 8] = [
         "wazuh-docker",
         Installer::Script(
             r#"mkdir wazuh && cp "$REPOSITORY/crates/node/tests/compose/single-node.yml" wazuh/docker-compose.yml
-            "$REPOSITORY/deploy/wazuh-docker/install.sh" wazuh 127.0.0.1
-            cp -r wazuh/muster/secrets/node-1 node"#,
+            HOME=$ROOT "$REPOSITORY/deploy/wazuh-docker/install.sh" wazuh 127.0.0.1
+            cp -r muster-state-wazuh/secrets/node-1 node"#,
         ),
-        "wazuh/muster/backup.key",
+        "muster-state-wazuh/backup.key",
     ),
     (
         "Helm",
@@ -128,7 +125,7 @@ fn install_with(script: &str, host: Host) -> Host {
     let [peers, channel, enrollment, api] = [0, 1, 2, 3].map(|offset| host.address(offset));
     let [data, backups] =
         ["var/lib/muster", "var/lib/muster-backups"].map(|name| host.path(name).display().to_string());
-    assert!(config.contains_key("backup"), "the installer has not turned backups on");
+    let backups = if config.contains_key("backup") { format!("backup.directory = '{backups}'") } else { String::new() };
     let places = format!(
         "node = {{ address = '127.0.0.1', data_dir = '{data}' }}
         cluster.members = [{{ id = 1, address = '{peers}' }}]
@@ -136,7 +133,7 @@ fn install_with(script: &str, host: Host) -> Host {
         channel = {{ listen = '{channel}', balancers = [] }}
         enrollment = {{ listen = '{enrollment}', balancers = [] }}
         api = {{ listen = ['{api}'], balancers = [] }}
-        backup.directory = '{backups}'
+        {backups}
         raft.disk_reserve = '1MiB'"
     );
     for (section, keys) in places.parse::<Table>().expect("TOML") {
@@ -176,8 +173,14 @@ async fn assert_closed(host: &Host, known_password: Option<String>) -> String {
 
 fn first_backup(host: &Host) -> PathBuf {
     wait_for("encrypted backup", || {
-        let files = fs::read_dir(host.path("var/lib/muster-backups")).ok()?;
-        files.flatten().map(|entry| entry.path()).find(|path| path.extension().is_some_and(|end| end == "age"))
+        let folders = ["var/lib/muster-backups", "var/lib/muster/backups"].map(|name| fs::read_dir(host.path(name)));
+        folders
+            .into_iter()
+            .flatten()
+            .flatten()
+            .flatten()
+            .map(|entry| entry.path())
+            .find(|path| path.extension().is_some_and(|end| end == "age"))
     })
 }
 

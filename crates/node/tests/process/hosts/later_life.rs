@@ -46,6 +46,46 @@ fn standalone_manager_does_not_start_beside_the_cluster() {
 }
 
 #[test]
+fn local_leave_starts_no_second_master() {
+    let (first, fresh) = (Host::new(1), Host::new(2).with_manager("master"));
+    let standalone = "<ossec_config>\n<remote><connection>secure</connection></remote>\n</ossec_config>\n";
+    fresh.write("var/ossec/etc/ossec.conf", standalone);
+    fresh.write("var/ossec/etc/client.keys", "");
+    fresh.start_beside_manager(&join(&first.run("host init -y")["tokens"][0]));
+    // The setup is complete only beside a manager with daemons.
+    fresh.write("etc/muster/host.json", &fresh.read("etc/muster/host.json").replace("\"configured\"", "\"complete\""));
+    fresh.assert_fails("host leave -y --local", "second master");
+    fresh.assert_fails("host leave -y --local --master 127.0.0.1", "its own node.address");
+    fresh.assert_fails("host leave -y --local --master 127.0.0.2", &format!("responds at {}", first.address(0)));
+    fresh.until_ready();
+
+    first.systemctl("disable");
+    fresh.run("host leave -y --local --master 127.0.0.2");
+    assert!(fresh.path("run/wazuh-manager.active").exists());
+}
+
+#[test]
+fn master_leaves_last_without_its_cluster_too() {
+    let (master, worker) = (Host::new(1).with_manager("master"), Host::new(2).with_manager("worker"));
+    // As in a Wazuh cluster, both hosts have the same port for peers.
+    let peers = master.address(0).replace("127.0.0.1", "127.0.0.2");
+    worker.write("settings.toml", &worker.read("settings.toml").replace(&worker.address(0), &peers));
+    worker.write("var/ossec/etc/client.keys", "");
+    master.start_beside_manager("host init -y --hosts 1");
+    worker.start_beside_manager(&join(&master.run("host token")));
+    wait_for("registered worker", || master.run("cluster status").to_string().contains("host-2").then_some(()));
+    master.systemctl("disable");
+
+    master.assert_fails("host leave -y --local", &format!("responds at {peers}"));
+    master.assert_fails("host leave -y", &format!("responds at {peers}"));
+    assert!(!master.path("run/wazuh-manager.active").exists());
+    for host in [&worker, &master] {
+        host.run("host leave -y --local");
+        assert!(host.path("run/wazuh-manager.active").exists());
+    }
+}
+
+#[test]
 #[ignore = "slow"]
 fn leader_promotes_learners_that_return_or_are_needed() {
     let [first, second, third, never, spare] = [1, 2, 3, 4, 5].map(Host::new);
@@ -162,8 +202,11 @@ fn commands_use_the_stored_login_of_their_own_cluster() {
     assert_eq!(host.without_password("host token").status.code(), Some(64));
     log_in(&host);
     for line in ["host token", "host leave -y"] {
+        let before = host.read("root/.config/muster/login.toml");
         let output = host.without_password(line);
         assert!(output.status.success(), "{line}: {output:?}");
+        // With single sign-on, only the newest token has a valid refresh token.
+        assert_ne!(host.read("root/.config/muster/login.toml"), before, "{line} has not stored the renewed token");
     }
 }
 
@@ -211,7 +254,10 @@ fn local_leave_gives_the_manager_the_current_group_files() {
     std::fs::rename(&log, &away).unwrap();
     master.assert_fails("host leave -y --local", "cannot read the current group files");
     std::fs::rename(&away, &log).unwrap();
+    master.write("var/lib/muster/backup.key", "generated");
     master.run("host leave -y --local");
+    let archive = fs::read_dir(master.path("var/lib/muster-left")).unwrap().flatten().map(|it| it.file_name()).max();
+    assert_eq!(master.read(&format!("etc/muster/backup-{}.key", archive.unwrap().display())), "generated");
     assert!(master.read("etc/muster/backup.key").contains("AGE-SECRET-KEY-"), "the backups stay, so their key does");
     for file in ["default/agent.conf", "shop/agent.conf", "shop/sca/linux/web/a.yml"] {
         assert_eq!(master.read(&format!("var/ossec/etc/shared/{file}")), conf, "{file}");

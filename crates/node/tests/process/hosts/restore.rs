@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::host::Host;
 use super::{join, votes};
+use crate::enrollment::generated_password;
 use crate::import::write_global_db;
 use crate::program::wait_for;
 use crate::released_data::LEVEL_4;
@@ -28,6 +29,9 @@ fn three_hosts_are_restored_with_one_command_each() {
     second.run("snapshot save backup --unencrypted");
     register(&first, "late");
     second.write("var/lib/muster/spool/waiting", "an event");
+    assert!(!second.path("var/lib/muster/backup.key").exists(), "a temporary node writes no backup");
+    let default_backups = ["backups/earlier", "backup.key", "backup.pub"].map(|name| format!("var/lib/muster/{name}"));
+    default_backups.iter().for_each(|path| second.write(path, "stays"));
 
     let config = second.read("etc/muster/muster.toml");
     second.write("wrong", "Wrong.Passw0rd");
@@ -56,6 +60,7 @@ fn three_hosts_are_restored_with_one_command_each() {
     let agents = witness.attempt("agents list").unwrap();
     assert!(agents.contains("early") && !agents.contains("late"), "{agents}");
     assert_eq!(second.read("var/lib/muster/spool/waiting"), "an event");
+    assert!(default_backups.iter().all(|path| second.read(path) == "stays"));
     assert!(witness.read("etc/muster/muster.toml").contains("witness = true"));
     let archive = fs::read_dir(first.path("var/lib/muster-left")).unwrap().next().unwrap().unwrap().path();
     assert!(archive.join("data/raft/log").exists() && archive.join("config/ca.key").exists());
@@ -90,7 +95,8 @@ fn clients_keep_their_authority_and_old_hosts_must_rejoin() {
     assert!(is_trusted(&second) && votes(&second).len() == 2);
 
     new.assert_fails("host restore -y backup --hosts 1 --ca-key backup", "cannot use backup");
-    new.run("host restore -y backup --hosts 1 --ca-key ca.key");
+    let output = new.attempt("host restore -y backup --hosts 1 --ca-key ca.key").unwrap();
+    assert!(output.contains("take the CA key off this host") && !todo.contains("CA key"), "{output}");
     assert!(is_trusted(&new));
     new.run("host restore -y backup --hosts 1 --new-authority");
     assert!(!is_trusted(&new));
@@ -149,6 +155,19 @@ fn new_host_restores_an_old_backup_without_its_passwords() {
     let result = host.run("host restore -y backup --new-passwords");
     assert_eq!(result["tokens"].as_array().unwrap().len(), 2);
     host.run("agents show 001 --password-file var/lib/muster/passwords.toml");
+}
+
+#[test]
+fn old_backup_does_not_open_enrollment_on_an_existing_host() {
+    let host = Host::new(1);
+    host.run("host init -y --hosts 1");
+    let config = host.read("etc/muster/muster.toml");
+    let lines = config.lines().filter(|line| !line.starts_with("password_file"));
+    host.write("etc/muster/muster.toml", &Vec::from_iter(lines).join("\n"));
+    let former = host.read("etc/muster/enrollment-password");
+    fs::copy(LEVEL_4.path("backup"), host.path("backup")).unwrap();
+    host.run("host restore -y backup --new-passwords --hosts 1");
+    assert_ne!(generated_password(|line| host.command(line)), former.trim());
 }
 
 #[test]

@@ -161,7 +161,10 @@ fn leave_finishes_if_the_cluster_removes_the_node_meanwhile() {
     worker.write("run/wazuh-manager.active", "");
     wait_for("current keys", || worker.attempt("host leave --dry-run").ok());
     // This is what the request of an interrupted `leave` does.
-    let remove = format!("$MUSTER cluster remove --yes --node 2 --api {} --ca etc/muster/ca.pem", first.address(3));
+    let remove = format!(
+        "$MUSTER cluster remove --yes --discard-events --node 2 --api {} --ca etc/muster/ca.pem",
+        first.address(3)
+    );
     worker.fault_at("^start wazuh-manager", &format!("{remove} && touch run/removed"));
     worker.run("host leave -y");
     assert!(worker.path("run/removed").exists());

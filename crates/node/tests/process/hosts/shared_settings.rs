@@ -140,6 +140,20 @@ fn fresh_manager_gets_the_protocols_and_packages_of_the_cluster() {
 
 #[test]
 #[ignore = "slow"]
+fn different_limit_of_the_analysis_daemon_is_drift() {
+    let (first, second) = (fresh_manager(1), fresh_manager(2));
+    first.write("var/ossec/etc/local_internal_options.conf", "analysisd.decoder_order_size=1024\n");
+    first.start_beside_manager("host init -y --hosts 1");
+    second.start_beside_manager(&join(&first.run("host token")));
+    until_problems(
+        &second,
+        "host_drift",
+        &["host-2 differs from host-1 in local_internal_options.conf. The same event"],
+    );
+}
+
+#[test]
+#[ignore = "slow"]
 fn sections_of_the_node_are_copied_with_their_secrets() {
     let [first, second] = [1, 2].map(Host::new);
     let hook =

@@ -41,7 +41,10 @@ pub(super) fn case(name: &str) -> String {
 }
 
 /// The folder. In it, the program under test replaces the container image, and no command reaches Docker.
-pub(super) struct Folder(TempDir);
+pub(super) struct Folder {
+    project: TempDir,
+    home: TempDir,
+}
 
 impl Folder {
     /// Creates two folders with these files: one for the installed Compose, which is 1.29 in CI, and one for Compose 5.
@@ -52,7 +55,8 @@ impl Folder {
     }
 
     fn new(files: &[(&str, &str)]) -> Self {
-        let folder = Self(tempfile::Builder::new().prefix("wazuh").tempdir().expect("a directory"));
+        let directory = || tempfile::Builder::new().prefix("wazuh").tempdir().expect("a directory");
+        let folder = Self { project: directory(), home: directory() };
         for (name, text) in files.iter().chain(&[("bin/docker", DOCKER)]) {
             folder.write(name, text);
         }
@@ -61,7 +65,15 @@ impl Folder {
     }
 
     pub(super) fn path(&self, name: &str) -> PathBuf {
-        self.0.path().join(name)
+        self.project.path().join(name)
+    }
+
+    /// Returns the directory with the secrets and backups, which must be outside of the folder.
+    pub(super) fn state(&self) -> String {
+        let env = self.read(".env");
+        let state = env.lines().find_map(|line| line.strip_prefix("MUSTER_STATE=")).expect("the variable");
+        assert!(Path::new(state).starts_with(&self.home), "{state}");
+        state.to_owned()
     }
 
     pub(super) fn read(&self, name: &str) -> String {
@@ -78,8 +90,8 @@ impl Folder {
     fn command(&self, program: impl AsRef<Path>) -> Command {
         let path = format!("{}:{}", self.path("bin").display(), std::env::var("PATH").expect("a search path"));
         let mut command = Command::new(program.as_ref());
-        command.current_dir(&self.0).env_clear().env("PATH", path).env("PROGRAM", env!("CARGO_BIN_EXE_muster"));
-        command.envs(std::env::vars_os().filter(|(name, _)| name == "HOME" || name == "LD_LIBRARY_PATH"));
+        command.current_dir(&self.project).env_clear().env("PATH", path).env("PROGRAM", env!("CARGO_BIN_EXE_muster"));
+        command.envs(std::env::vars_os().filter(|(name, _)| name == "LD_LIBRARY_PATH")).env("HOME", self.home.path());
         command
     }
 
@@ -99,7 +111,7 @@ impl Folder {
     pub(super) fn refusal(&self) -> String {
         let state = || {
             let files = [".env", "muster/compose.yaml"].map(|name| fs::read(self.path(name)).ok());
-            (files, fs::read_dir(&self.0).expect("a directory").count())
+            (files, fs::read_dir(&self.project).expect("a directory").count())
         };
         let (before, output) = (state(), self.run_script());
         assert_eq!(output.status.code(), Some(64), "{output:?}");
@@ -116,7 +128,7 @@ impl Folder {
 
     /// Returns the configuration of a node, after the program has checked it.
     pub(super) fn node_config(&self, node: usize) -> String {
-        let path = self.path(&format!("muster/secrets/node-{node}/muster.toml"));
+        let path = self.path(&format!("{}/secrets/node-{node}/muster.toml", self.state()));
         let checked = run(&["serve", "--check", "--config", path.to_str().expect("UTF-8")]);
         assert!(checked.status.success(), "{checked:?}");
         read(&path)

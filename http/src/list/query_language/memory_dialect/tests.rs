@@ -144,7 +144,7 @@ proptest! {
         prop_assert!(conditions.hold(&User(name.leak(), 1, &[], "")));
     }
 
-    /// Reference implementation after `docs/reference/wazuh-api.md`, section 1.9: it splits the query at commas, then at
+    /// Reference implementation after `docs/internals/wazuh-api.md`, section 1.9: it splits the query at commas, then at
     /// semicolons.
     #[test]
     fn alternatives_agree_with_splitting(

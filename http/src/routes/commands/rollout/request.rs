@@ -8,21 +8,23 @@ use muster_control::{
     RollOut, RolloutPlan, Selector, Shared, Timestamp, Upgrade, UserName,
 };
 
+use crate::request::agent_argument::AgentArgument;
 use crate::request::format;
-use crate::request::params::{AgentList, AgentRef, Segment as _};
+use crate::request::params::Segment as _;
+use crate::request::query::shown;
 use crate::response::problem::Problem;
 use crate::response::timestamp;
 use crate::routes::agents::filter::Filter;
 use crate::routes::commands::upgrades::RequestedRelease;
 
-/// Default time between the start of a command and its deadline: one hour.
+/// Default time between the start of a command and its deadline: one hour. A large rollout gets more.
 pub(super) const SEND_WITHIN: Millis = Millis::from_secs(3_600);
 
 /// The same for an upgrade to Wazuh 5.x: one day. It is usually for all agents, and a node sends few packages at a time.
 const MIGRATE_WITHIN: Millis = Millis::from_secs(86_400);
 
 /// Longest time until the deadline: 30 days. Until the deadline, every node stores the deliveries.
-const MAX_DURATION: Millis = Millis::from_secs(30 * 86_400);
+pub(super) const MAX_DURATION: Millis = Millis::from_secs(30 * 86_400);
 
 /// Maximum number of groups or nodes in a selector, including duplicates.
 const NAMES_LIMIT: usize = 1_000;
@@ -62,8 +64,8 @@ fn percent(share: &str) -> Option<u8> {
 pub(super) enum TargetSpec {
     /// A selector that is resolved when the change is applied.
     Selector(Selector),
-    /// Listed agents. The list may contain ids that no agent can have.
-    Listed(AgentList),
+    /// Listed agents, which need not exist.
+    Listed(Vec<AgentArgument>),
     /// Agents that match a query, and its text.
     Query(Box<Filter>, String),
 }
@@ -128,9 +130,7 @@ fn targets(selector: Targets) -> Result<TargetSpec, Problem> {
     match (all, agents, groups, nodes, q) {
         (Some(true), None, None, None, None) => Ok(TargetSpec::Selector(Selector::All)),
         (None, Some(agents), None, None, None) => {
-            let refs: Vec<AgentRef> =
-                non_empty(agents)?.iter().map(|id| AgentRef::parse(id)).collect::<Result<_, _>>()?;
-            Ok(TargetSpec::Listed(AgentList::new(refs)))
+            non_empty(agents)?.iter().map(|text| agent(text)).collect::<Result<_, _>>().map(TargetSpec::Listed)
         }
         (None, None, Some(groups), None, None) => {
             Ok(TargetSpec::Selector(Selector::Groups(names(groups, GroupName::parse)?)))
@@ -141,6 +141,10 @@ fn targets(selector: Targets) -> Result<TargetSpec, Problem> {
             "the selector must have exactly one of the fields all (true), agents, groups, nodes and q",
         )),
     }
+}
+
+fn agent(text: &str) -> Result<AgentArgument, Problem> {
+    text.parse().map_err(|cause| Problem::schema(format!("body: selector.agents: '{}': {cause}", shown(text))))
 }
 
 fn non_empty(list: Vec<String>) -> Result<Vec<String>, Problem> {
@@ -233,7 +237,7 @@ mod tests {
     fn a_selector_has_exactly_one_valid_field() {
         let selector = |value: Value| with("selector", value).is_some();
         for one in [
-            json!({"agents": ["001", "99999999999"]}),
+            json!({"agents": ["001", "99999999999", "web-01"]}),
             json!({"groups": ["a", "b"]}),
             json!({"nodes": ["n-1"]}),
             json!({"nodes": vec!["n-1"; NAMES_LIMIT]}),

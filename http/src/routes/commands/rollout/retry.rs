@@ -61,7 +61,7 @@ pub(in crate::routes) async fn retry(
     let mut roll_out = app.scan(caller.view, cost, repeat).await.map_err(Problem::before_change)?;
     roll_out.plan.windows = windows::mode(override_windows, false);
     let request = format!("retry {id} {cancelled} {offline:?}{}", if override_windows { " override" } else { "" });
-    start(&app, writer, request.as_bytes(), roll_out, FailedItems::default(), dry_run).await
+    start(&app, writer, request.as_bytes(), roll_out, false, FailedItems::default(), dry_run).await
 }
 
 /// Returns the plan of the earlier command for a start at `now`. The new command gets as much time, and at least the

@@ -56,6 +56,9 @@ fn foreign_syntax_is_refused_with_the_form_that_works() {
         (&["os.platform=windows ; name~dc", "name= web"], "the spaces"),
         (&["ip=10.1.", "ip!=10.1.0.0/33", "ip=10.1.0.1-10.1.0.9", "ip=2001:db8:*"], "such as 10.1.0.0/16"),
         (&["name=*a*b*c*d*"], "at most 4 wildcards"),
+        (&["name=all", "name~web;os.name!=all"], "would be ignored"),
+        (&["os.name!=null"], "write os.name~_"),
+        (&["os.name!=`Win*`"], "only without backquotes"),
     ] {
         rules.iter().for_each(|rule| assert!(refusal(rule).contains(advice), "{rule}: {}", refusal(rule)));
     }

@@ -1,4 +1,4 @@
-//! Operations, in the notation of `docs/reference/wazuh-api-operations.md`, and the actions that each of them requires. Logins,
+//! Operations, in the notation of `docs/internals/wazuh-api-operations.md`, and the actions that each of them requires. Logins,
 //! and operations that require only a token, are left out.
 
 /// Method and path, and the required actions.

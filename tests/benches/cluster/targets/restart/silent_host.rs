@@ -24,6 +24,10 @@ const TARGET_FOR_REPEATS: f64 = 0.2;
 /// Number of networks for the agents. With fewer, their source ports would become scarce.
 const AGENT_HOSTS: usize = 3;
 
+/// The silent host serves at least 6 of 32 parts of the fleet, which is 19 %, so that no machine gets an easier workload.
+const SILENT_PARTS: usize = 6;
+const PARTS: usize = 32;
+
 /// Measures the restart. It needs root.
 ///
 /// # Errors
@@ -35,7 +39,7 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
         table.missing_target(what, "it needs root", Aim::AtMost(TARGET));
         return Ok(());
     }
-    let shares = shares(agents, machine::most_connections());
+    let shares = shares(agents, machine::most_connections())?;
     let nodes = shares.len();
     let network = TestNetwork::create((nodes + AGENT_HOSTS).try_into()?);
     let addresses = Vec::from_iter((0..nodes).map(|node| format!("198.18.0.{}", 101 + node)));
@@ -67,12 +71,16 @@ pub(crate) async fn measure(sizes: Sizes, table: &mut Table) -> anyhow::Result<(
 }
 
 /// Returns the relative number of agents for each host. The second host takes over the leader's address, so the agents of
-/// both must fit its limit of open files. If they do not, these two hosts get fewer agents, and further hosts get the rest.
-fn shares(agents: usize, most_connections: usize) -> Vec<usize> {
-    let mut shares = vec![3; 3];
-    while agents * (shares[0] + shares[1]) / shares.iter().sum::<usize>() > most_connections {
-        shares[2] = 5;
-        shares.push(5);
+/// both must fit its limit of open files. If a third each does not fit, the silent host keeps [`SILENT_PARTS`], the second
+/// host gets fewer agents, and further hosts get the rest.
+fn shares(agents: usize, most_connections: usize) -> anyhow::Result<Vec<usize>> {
+    let parts_per_host = most_connections.saturating_mul(PARTS) / agents;
+    if parts_per_host >= (PARTS * 2).div_ceil(3) {
+        return Ok(vec![1; 3]);
     }
-    shares
+    ensure!(parts_per_host > SILENT_PARTS, "the limit of open files is too low for {agents} agents");
+    let second = (parts_per_host - SILENT_PARTS).min(SILENT_PARTS);
+    let rest = PARTS - SILENT_PARTS - second;
+    let hosts = rest.div_ceil(parts_per_host);
+    Ok([SILENT_PARTS, second].into_iter().chain((0..hosts).map(|host| (rest + host) / hosts)).collect())
 }

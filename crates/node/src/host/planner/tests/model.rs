@@ -173,11 +173,12 @@ impl World {
             };
             role.check().ok()?;
         }
-        // With --local, nothing can check that the master leaves last. Here, the operator heeds the warning about that,
-        // except where a failed `join` has advised the option.
-        let is_advised = origin == Origin::Join && (before.is_unfinished() || before.is_rollback);
-        let is_warned = is_local && may_start && !self.is_worker && self.has_other_nodes && !is_advised;
-        (!is_warned).then(|| (self, Run::leave(before, self.state, self.facts())))
+        Some((self, Run::leave(before, self.state, self.facts())))
+    }
+
+    /// Returns whether a step always fails on this host.
+    pub(super) fn refuses(&self, step: Step) -> bool {
+        step == Step::RefuseOutdatedPlan || (step == Step::CheckOtherNodes && !self.is_worker && self.has_other_nodes)
     }
 
     fn real_membership(&self) -> Membership {
@@ -264,7 +265,7 @@ impl World {
             Step::CreateCluster => is_node_stopped && self.data != Data::Served,
             Step::RestoreBackup => is_node_stopped && is_manager_stopped && self.data != Data::Served,
             Step::ImportManager => is_manager_stopped && self.has_temporary_node,
-            Step::ExportGroups => is_node_stopped,
+            Step::CheckOtherNodes | Step::ExportGroups => is_node_stopped,
             Step::RemoveMember => self.has_temporary_node,
             Step::ContactCluster => is_node_stopped && has_port_for_peers && self.data != Data::Incomplete,
             Step::SetUpManager | Step::RedoManagerSetup | Step::RestoreGroups | Step::SaveOwnKeys => is_manager_stopped,
