@@ -35,6 +35,14 @@ async function filterWithChips(page: Page): Promise<void> {
     await page.sees("No matching agents");
     await page.click("button", "Remove label:env=prod");
     await total(page, `${IDLE} found`);
+    await page.sees("it has never connected");
+}
+
+async function findOutdated(page: Page): Promise<void> {
+    const { data } = await call<{ data: { total_affected_items: number } }>(page, "GET", "/agents/outdated");
+    await visit(page, "#/agents");
+    await page.click("button", "outdated");
+    await total(page, `${data.total_affected_items} found`);
 }
 
 async function saveView(page: Page): Promise<void> {
@@ -129,7 +137,7 @@ journey(async (page) => {
     const ids = Array.from({ length: IDLE }, (_, index) => String(1_000 + index));
     const agents = ids.map((id) => ({ id, name: `idle-${id}`, address: "any", key: id.padStart(64, "0") }));
     await call(page, "POST", "/v1/import/agents", { through: ids[IDLE - 1], agents });
-    for (const step of [filterWithChips, saveView, selectRangeAndReturn, maintainAgent, queryAgent, importKeys]) await step(page);
+    for (const step of [filterWithChips, saveView, selectRangeAndReturn, maintainAgent, queryAgent, importKeys, findOutdated]) await step(page);
     // Browsers report the refused registration.
     const errors = page.errors.filter((error) => !error.includes("status of 400"));
     if (errors.length > 0) throw new Error(`errors in the browser:\n${errors.join("\n")}`);

@@ -11,6 +11,16 @@ async function seeState(page: Page, state: string): Promise<void> {
     await page.until(`the state ${state}`, `document.querySelector(".head .badge")?.innerText === ${JSON.stringify(state)}`);
 }
 
+/** Only a node of the Compose file sets the mark, so the test sets it in the page. */
+async function readNextSteps(page: Page): Promise<void> {
+    await page.evaluate(`document.querySelector('meta[name="muster-quick-start"]').content = "true"`);
+    await visit(page, "#/groups");
+    await page.until("another page", `document.title.startsWith("Groups")`);
+    await visit(page, "#/");
+    await page.sees("These nodes have no Wazuh manager");
+    await checkLook(page, "next steps");
+}
+
 /** The test starts a simulated agent with nothing but the values in the command. */
 async function addAgent(page: Page): Promise<void> {
     await call(page, "POST", "/groups", { group_id: "web" });
@@ -33,6 +43,9 @@ async function addAgent(page: Page): Promise<void> {
 async function retryRestart(page: Page): Promise<void> {
     await request("stop");
     await page.sees("Connected, but has since disconnected.");
+    await visit(page, "#/agents?status=disconnected");
+    await page.sees("the agent shut down");
+    await checkLook(page, "offline agents");
     const deadline = new Date(Date.now() + 3_000).toISOString();
     const body = { kind: "restart", selector: { all: true }, offline: "wait", deadline };
     const { command } = await call<{ command: number }>(page, "POST", "/v1/commands", body);
@@ -56,6 +69,7 @@ async function retryRestart(page: Page): Promise<void> {
 
 journey(async (page) => {
     await page.logIn(variable("NODES").split(" ")[0], "wazuh", variable("PASSWORD"));
+    await readNextSteps(page);
     await addAgent(page);
     await retryRestart(page);
     if (page.errors.length > 0) throw new Error(page.errors.join("\n"));

@@ -33,6 +33,14 @@ async function moveLeadership(page: Page): Promise<void> {
     await showsNodes(page, "follower,follower,leader");
 }
 
+async function readAdvice(page: Page): Promise<void> {
+    await visit(page, "#/");
+    await page.click("button", await page.until<string>("the button of a problem", `document.querySelector(".problems button")?.innerText`, RECOVERY));
+    await page.until("a link to the manual", `document.querySelector("dialog[open] a")?.pathname.startsWith("/manual/")`);
+    await checkLook(page, "advice");
+    await visit(page, "#/cluster");
+}
+
 /** Without the node's advice, the last resort must not be the only step. */
 async function loseAdvice(page: Page): Promise<void> {
     await page.evaluate(`(() => {
@@ -71,9 +79,14 @@ journey(async (page, chromium) => {
     await checkLook(page, "removal of a node");
     await page.click("button", "Cancel");
 
+    const restarting = await Page.open(chromium);
+    await restarting.logIn(home, "wazuh", password);
+    await visit(restarting, "#/agents/001");
+
     await request("kill 1");
     await showsHealth(page, "2 of 3 nodes, no fault tolerance");
     await page.sees("Start node-2, and do not stop another node.");
+    await readAdvice(page);
     await request("kill 2");
     await readOutage(page, home);
     await checkLook(page, "outage");
@@ -93,6 +106,9 @@ journey(async (page, chromium) => {
     await page.click("button", "Save");
     await page.sees("Nothing was changed, because the cluster has no quorum.");
 
+    await restarting.click("button", "Restart");
+    await restarting.sees("the cluster has no quorum", RECOVERY);
+
     const other = await Page.open(chromium);
     await other.go(home);
     await other.sees(OUTAGE);
@@ -104,6 +120,10 @@ journey(async (page, chromium) => {
     await other.logIn(home, "wazuh", password);
     await other.close();
     await showsHealth(page, "2 of 3 nodes, no fault tolerance");
+    await restarting.sees("Dry run:");
+    await lacks(restarting, /no quorum/i);
+    await restarting.close();
+    await page.sees("Nothing was changed. The cluster is available again");
     await page.click("button", "Save");
     await page.sees("Audit records are kept for 90 days");
     await lacks(page, /data is stale/);

@@ -54,6 +54,18 @@ async function checkMarks(page: Page): Promise<void> {
     })()`);
 }
 
+async function checkManual(page: Page, home: string): Promise<void> {
+    await visit(page, "#/help");
+    await page.click("link", "manual");
+    const manual = await page.otherTab(`${home}/manual/`);
+    await manual.type("Search the manual", "read-only access");
+    await checkLook(manual, "manual");
+    await manual.click("button", "Search");
+    await manual.until("a result", `document.querySelector(".result a")?.pathname.endsWith("/users.md")`);
+    await checkLook(manual, "search of the manual");
+    if (manual.errors.length > 0) throw new Error(`errors in the manual:\n${manual.errors.join("\n")}`);
+}
+
 journey(async (page) => {
     const [home] = variable("NODES").split(" ");
     await page.go(home);
@@ -64,5 +76,6 @@ journey(async (page) => {
     await page.logIn(home, "wazuh", variable("PASSWORD"));
     await checkAllPages(page);
     await checkMarks(page);
+    await checkManual(page, home);
     if (page.errors.length > 0) throw new Error(`errors in the browser:\n${page.errors.join("\n")}`);
 });

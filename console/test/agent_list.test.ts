@@ -5,7 +5,7 @@ import { parseClientKeys } from "../src/lib/agents/client_keys";
 import { filesInWords, overdueInWords } from "../src/lib/agents/files";
 import { matchesFirst, splitAtMatches } from "../src/lib/agents/matches";
 import { parseViews } from "../src/lib/agents/views";
-import { columnsOf, widthsOf } from "../src/lib/columns";
+import { columnsFor, columnsOf, widthsOf } from "../src/lib/columns";
 
 test("complete filters become chips, and the rest is the search", () => {
     const { chips, ...others } = parseTyped('Status:Never-Connected web label:"site=New York" files: not_synced group:d');
@@ -63,6 +63,13 @@ test("groups and labels get the width that other columns do not need", () => {
     deepEqual(widthsOf(columns, longest, 800), [100, 96, 220, 384]);
     deepEqual(widthsOf(columns, longest, 300), [100, 96, 96, 112]);
     equal(widthsOf(columns, { ...longest, status: "never_connected".length }, 800)[1], 142);
+});
+
+test("a list of offline agents shows since when and why", () => {
+    const ids = (states: string[]) => columnsFor(columnsOf(["ip", "node", "seen"]), states).map(({ id }) => id).join();
+    equal(ids(["disconnected", "never_connected"]), "name,status,offline,reason,ip");
+    deepEqual([ids([]), ids(["active", "disconnected"])], Array(2).fill("name,status,ip,node,seen"));
+    equal(columnsFor(columnsOf(["reason", "os"]), ["disconnected"]).pop()?.id, "os");
 });
 
 test("client.keys is read as a manager reads it", () => {

@@ -1,7 +1,7 @@
 import { deepEqual, equal } from "node:assert/strict";
 import { test } from "node:test";
 import { type Canary, canaryRows, platformOf } from "../src/lib/canaries";
-import { stateOf, wavesOf } from "../src/lib/progress";
+import { failuresInWords, stateOf, wavesOf } from "../src/lib/progress";
 import { sample } from "../src/lib/sample";
 
 /** Agents 1, 2, ... whose deliveries are confirmed (`a`) or failed (`b`). */
@@ -22,18 +22,16 @@ test("only a command without failures is finished", () => {
     equal(stateOf({ state: "stopped", outcome: "cancelled", stopped_by: "superseded" }), "superseded");
 });
 
-test("waves follow the plan, and begin with their failures", () => {
-    deepEqual(rows(progress("aaabaa"), { canary: 1, max_in_flight: 3 }), ["Canaries: 1", "Wave 1: 4 2 3", "Wave 2: 5 6"]);
-    deepEqual(rows(progress("aaa"), { canary: 1, max_in_flight: null }), ["Canaries: 1", "Remaining agents: 2 3"]);
-    deepEqual(rows(progress("a"), { canary: 5, max_in_flight: null }), ["Canaries: 1"]);
+test("canaries come first, and each row begins with its failures", () => {
+    deepEqual(rows(progress("aaabaa"), { canary: 1 }), ["Canaries: 1", "Remaining agents: 4 2 3 5 6"]);
+    deepEqual(rows(progress("a"), { canary: 5 }), ["Canaries: 1"]);
     deepEqual(rows(progress("ab")), ["All agents: 2 1"]);
     deepEqual(rows(progress("")), []);
 });
 
-test("many small waves share ten rows", () => {
-    const waves = wavesOf(progress("a".repeat(50_000)), { canary: 0, max_in_flight: 1 });
-    deepEqual(waves.map((wave) => wave.cells.length), Array(10).fill(5_000));
-    equal(waves[1].title, "Waves 5001–10000");
+test("unproven agents are not called failed", () => {
+    const words = (stages: Record<string, number>) => failuresInWords((stage) => stages[stage] ?? 0);
+    deepEqual([words({ unproven: 2, failed: 1, confirmed: 5 }), words({ confirmed: 5 })], ["1 failed, 2 unproven", ""]);
 });
 
 test("a percentage takes the same agents as in crates/cli/src/agents/share.rs", () => {

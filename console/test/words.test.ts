@@ -1,5 +1,6 @@
 import { equal, match } from "node:assert/strict";
 import { test } from "node:test";
+import { splitAtPages } from "../src/lib/manual";
 import { EventParser } from "../src/lib/events";
 import { rangeOf } from "../src/lib/days";
 import type { Command } from "../src/api/schema";
@@ -74,4 +75,8 @@ test("a node without contact to the leader is lost", () => {
     equal(memberState({ ...member, last_contact_ms: 9_000 }, true), "unreachable");
     equal(memberState({ ...member, last_contact_ms: null, lease_until: null }, true), "unreachable");
     equal(memberState({ ...member, last_contact_ms: 9_000 }, false), "unreachable");
+});
+
+test("pages of the manual are found in advice", () => {
+    equal(splitAtPages("See docs/README.md. Or deploy/helm/muster/README.md#install, not groups/README.md").join("|"), "See |docs/README.md|. Or |deploy/helm/muster/README.md#install|, not groups/README.md");
 });

@@ -1,6 +1,6 @@
 /** Values by which the list of agents can be filtered. */
 
-import type { Choice } from "../lib/agents/chips";
+import type { Chip, Choice } from "../lib/agents/chips";
 import type { FilterKey } from "../lib/query";
 import { get } from "./client";
 
@@ -33,6 +33,11 @@ export async function readChoices(): Promise<Choice[]> {
         ...counted("os", data.agent_os.map((item) => [item.os.platform, item.count])),
         ...FIXED_CHOICES.filter(({ key }) => key === "files"),
     ];
+}
+
+/** Returns the filter for the agents that `GET /agents/outdated` lists. */
+export async function readOutdated(): Promise<Chip> {
+    return { key: "q", value: `version<${(await get("GET /")).data.api_version}` };
 }
 
 /** Reads the most frequent labels that contain a text, as `key=value`, and their keys. */

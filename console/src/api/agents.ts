@@ -30,9 +30,9 @@ const PAGE = 10_000;
 /** Ids in one page. This is the largest limit of the API. */
 const PAGE_OF_IDS = 100_000;
 
-/** Returns the parameters that select the target. */
+/** Returns the parameters that select the target. Without `strict`, a condition such as `name=all` would select every agent. */
 function parameters({ q, search }: Pick<Target, "q" | "search">): Record<string, string> {
-    return { q: withoutManager(q), ...search };
+    return { q: withoutManager(q), ...(q ? { strict: "true" } : {}), ...search };
 }
 
 export async function page(

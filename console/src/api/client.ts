@@ -4,7 +4,7 @@ import { isLeaderless } from "../lib/health";
 import { RequestCounter } from "../lib/pace";
 import { connection, health, NODES, responded, switchFrom, waitFor } from "./nodes";
 import { type Arguments, methodAndPath, type Operation, type Query, type Read, type Write } from "./operations";
-import { Problem, problemFrom, problemOf, reason } from "./problem";
+import { Problem, problemFrom, problemOf, reason, WITHOUT_QUORUM } from "./problem";
 import type { Responses } from "./schema";
 import { begin, end, endInAllTabs, remaining, type Session, session } from "./session";
 
@@ -119,7 +119,7 @@ async function read<T>(operation: Read, options: Options, parse: Parse<T>): Prom
  */
 export async function change<O extends Write>(operation: O, ...[given]: Arguments<O, Options>): Promise<Responses[O]> {
     const options: Options = given ?? {};
-    if (lacksQuorum()) throw new Problem(`Nothing was changed, because ${NO_QUORUM}.`, 503);
+    if (lacksQuorum()) throw new Problem(`Nothing was changed, because ${NO_QUORUM}.`, 503, 0, WITHOUT_QUORUM);
     const headers = options.isSentOnce ? options.headers : { ...options.headers, "Idempotency-Key": newKey() };
     let mayBeApplied = false;
     for (let attempt = 0; ; attempt += 1) {

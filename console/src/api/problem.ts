@@ -1,5 +1,8 @@
 import type { Problem as ProblemDetails } from "./schema";
 
+/** Type that the console gives to a change that it could not make during an outage. */
+export const WITHOUT_QUORUM = "without-quorum";
+
 /** Error of a request, with the reason that the node returned. */
 export class Problem extends Error {
     constructor(

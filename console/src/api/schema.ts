@@ -37,6 +37,8 @@ export interface Agent {
     mergedSum?: string;
     name?: string;
     node_name?: string;
+    offlineReason?: string;
+    offlineSince?: string;
     os?: { arch?: string; build?: string; codename?: string; major?: string; minor?: string; name?: string; platform?: string; uname?: string; version?: string };
     registerIP?: string;
     status?: string;
@@ -60,6 +62,8 @@ export interface AgentCombination {
     mergedSum?: string;
     name?: string;
     node_name?: string;
+    offlineReason?: string;
+    offlineSince?: string;
     os?: { arch?: string; build?: string; codename?: string; major?: string; minor?: string; name?: string; platform?: string; uname?: string; version?: string };
     registerIP?: string;
     status?: string;
@@ -116,6 +120,8 @@ export interface AgentEvent {
     mergedSum?: string;
     name?: string;
     node_name?: string;
+    offlineReason?: string;
+    offlineSince?: string;
     os?: { arch?: string; build?: string; codename?: string; major?: string; minor?: string; name?: string; platform?: string; uname?: string; version?: string };
     refused_files?: RefusedFiles;
     registerIP?: string;
@@ -452,7 +458,7 @@ export interface ClusterProblem {
     detail: string;
     group?: string;
     interface?: string;
-    kind: "no_quorum" | "restored_node" | "lost_node" | "quorum_at_risk" | "too_few_voters" | "low_disk_space" | "alerts_disk_full" | "unhealthy_node" | "slow_disk" | "unstable_leader" | "floating_address" | "agents_without_failover" | "connection_limit" | "cluster_clock_ahead" | "wrong_clock" | "expiring_certificate" | "refused_certificate" | "open_enrollment" | "events_without_receiver" | "manager_interface" | "late_events" | "lost_events" | "lost_responses" | "manager_password" | "ruleset_drift" | "too_many_responses" | "host_drift" | "local_edit" | "failed_backup" | "old_backup" | "missing_backup" | "no_backups" | "plain_backups" | "mapping_without_source" | "expiring_api_key" | "agent_drop" | "rolled_back_change" | "waiting_change" | "stopped_command" | "stopped_by_restart" | "windows_conflict" | "withheld_files" | "lost_files" | "rejected_file" | "refused_files" | "outstanding_files" | "waiting_for_group" | "refused_machines" | "paused_retention" | "stopped_collector" | "silent_agents" | "key_conflict" | "too_many_labels" | "quiet_agents" | "flapping_agent";
+    kind: "no_quorum" | "restored_node" | "lost_node" | "quorum_at_risk" | "too_few_voters" | "low_disk_space" | "alerts_disk_full" | "unhealthy_node" | "slow_disk" | "unstable_leader" | "floating_address" | "agents_without_failover" | "connection_limit" | "cluster_clock_ahead" | "wrong_clock" | "expiring_certificate" | "refused_certificate" | "open_enrollment" | "events_without_receiver" | "manager_interface" | "late_events" | "lost_events" | "lost_responses" | "manager_password" | "ruleset_drift" | "too_many_responses" | "host_drift" | "local_edit" | "failed_backup" | "old_backup" | "missing_backup" | "no_backups" | "plain_backups" | "exposed_backup_key" | "mapping_without_source" | "expiring_api_key" | "agent_drop" | "rolled_back_change" | "waiting_change" | "stopped_command" | "stopped_by_restart" | "windows_conflict" | "withheld_files" | "lost_files" | "rejected_file" | "refused_files" | "outstanding_files" | "waiting_for_group" | "refused_machines" | "paused_retention" | "stopped_collector" | "silent_agents" | "key_conflict" | "too_many_labels" | "quiet_agents" | "flapping_agent";
     node?: string;
     severity: "critical" | "warning";
     since: string | null;
@@ -482,6 +488,7 @@ export interface Command {
     rollout?: Rollout;
     selector: CommandSelector;
     send_before: string;
+    skipped?: number;
     stages: Record<string, number>;
     state: "running" | "paused" | "stopped" | "finished";
     stopped_by?: "too_many_failures" | "canary_failed" | "cancelled" | "deadline_passed" | "none_confirmed" | "too_few_confirmed" | "superseded";
@@ -1834,6 +1841,7 @@ export interface Responses {
     "GET /v1/config/export": never;
     "POST /v1/config/plan": ConfigPlan;
     "GET /v1/export/client-keys": never;
+    "GET /v1/export/group-files": never;
     "GET /v1/group-changes": GroupChanges;
     "GET /v1/group-changes/{change}/previous/{group_id}/{path}": never;
     "POST /v1/group-changes/{change}/undo": Confirmation;

@@ -22,7 +22,9 @@ export interface Column {
 export const COLUMNS: Column[] = [
     { id: "name", title: "Name", fields: ["name"], searched: "name", text: (agent) => agent.name },
     { id: "id", title: "Id", fields: ["id"], searched: "id", text: (agent) => agent.id, width: 68, isOptional: true },
-    { id: "status", title: "Status", fields: ["status"], text: (agent) => agent.status, width: 142, padding: 32 },
+    { id: "status", title: "Status", fields: ["status", "offlineReason"], text: (agent) => agent.status, width: 142, padding: 32 },
+    { id: "offline", title: "Offline since", fields: ["offlineSince"], text: (agent) => agent.offlineSince ?? "", width: 116, isOptional: true },
+    { id: "reason", title: "Offline because", fields: ["offlineReason"], text: (agent) => agent.offlineReason ?? "", width: 200, padding: 28, isOptional: true },
     { id: "ip", title: "Address", fields: ["ip"], searched: "ip", text: (agent) => agent.ip ?? "", width: 140, padding: 24, isOptional: true },
     {
         id: "group",
@@ -101,12 +103,21 @@ export function columnsOf(ids: string[]): Column[] {
     return COLUMNS.filter((column) => !column.isOptional || ids.includes(column.id));
 }
 
+/** Columns that make room for the time and the cause in a list of offline agents. */
+const DISPLACED = ["node", "seen", "labels", "os"];
+
+/** Returns the columns of a list with a filter for these states. A user who has chosen the cause keeps all chosen columns. */
+export function columnsFor(chosen: Column[], states: string[]): Column[] {
+    if (states.length === 0 || states.includes("active") || chosen.some(({ id }) => id === "reason")) return chosen;
+    return columnsOf([...chosen.map(({ id }) => id).filter((id) => !DISPLACED.includes(id)), "offline", "reason"]);
+}
+
 /** Smallest width for names, and the average width of a character, in pixels. */
 const NAME_WIDTH = 140;
 const CHARACTER = 8;
 
 /** Columns that can have texts of any length. They share the width that the others leave. */
-const OPEN_ENDED = ["name", "group", "labels", "os"];
+const OPEN_ENDED = ["name", "reason", "group", "labels", "os"];
 
 /** Returns the width of each column. `longest` has the length of the longest text by column, `available` the width of all. */
 export function widthsOf(columns: Column[], longest: Record<string, number>, available: number): number[] {
@@ -151,7 +162,8 @@ export function keepColumns(ids: string[]): void {
 /** Returns whether the rows of two agents have the same content. */
 export function isSameRow(columns: Column[], one: Agent | undefined, other: Agent | undefined): boolean {
     if (!one || !other) return one === other;
-    return one.id === other.id && one.name === other.name && columns.every((column) => column.text(one) === column.text(other));
+    return one.id === other.id && one.name === other.name && one.offlineReason === other.offlineReason
+        && columns.every((column) => column.text(one) === column.text(other));
 }
 
 /** Returns the value of the parameter `select` for these columns. */

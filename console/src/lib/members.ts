@@ -30,6 +30,11 @@ export function isLost(member: ClusterMember): boolean {
     return member.last_contact_ms === null ? !member.lease_until : member.last_contact_ms > LOST_AFTER;
 }
 
+/** Returns whether a node is down, and may have events that it could not report. Its removal has to discard them explicitly. */
+export function mayHoldEvents(member: ClusterMember): boolean {
+    return Boolean(member.name) && !member.lease_until && !member.witness;
+}
+
 export function memberName(member: ClusterMember): string {
     return member.name ?? `node ${member.node_id}`;
 }

@@ -1,6 +1,7 @@
 /** Progress of a command. */
 
 import type { Command, CommandProgress } from "../api/schema";
+import { count } from "./time";
 
 export const DONE = ["confirmed", "written"];
 export const FAILED = ["failed", "unproven", "expired"];
@@ -17,6 +18,11 @@ export interface Progress {
 export function progressOf({ stages }: Pick<Command, "stages">): Progress {
     const sum = (names: string[]) => names.reduce((total, name) => total + (stages[name] ?? 0), 0);
     return { done: sum(DONE), failed: sum(FAILED), open: sum(OPEN), held: sum(["held"]), cancelled: sum(["cancelled"]) };
+}
+
+/** Counts the deliveries that did not succeed by their own stages, such as `1 failed, 2 unproven`. Empty if there are none. */
+export function failuresInWords(countOf: (stage: string) => number): string {
+    return FAILED.map((stage) => [stage, countOf(stage)] as const).filter(([, agents]) => agents > 0).map(([stage, agents]) => `${count(agents)} ${stage}`).join(", ");
 }
 
 const WAITS: Record<string, string> = { start_time: "scheduled", maintenance_window: "waiting_for_window", offline_agents: "waiting_for_agents" };
@@ -43,30 +49,18 @@ export interface Wave {
 
 export const CANARIES = "Canaries";
 
-/** Largest number of rows after the canaries. If a rollout has more waves, a row has several. */
-const MAX_ROWS = 10;
-
 /**
- * Splits the deliveries into the canaries, and waves with as many agents as may be in progress at a time. Each wave begins
- * with its failures.
+ * Splits the deliveries into the canaries and the others. The others form one row, because a command goes to the next agent
+ * whenever one has finished. Each row begins with its failures.
  */
 export function wavesOf(
     { agents, stages, legend, canaries: chosen }: Pick<CommandProgress, "agents" | "stages" | "legend" | "canaries">,
-    plan?: { canary: number; max_in_flight: number | null },
+    plan?: { canary: number },
 ): Wave[] {
     const cells = agents.map((agent, index) => ({ agent, stage: legend[stages.charCodeAt(index) - "a".charCodeAt(0)] ?? "" }));
     const canaries = cells.splice(0, chosen ?? plan?.canary ?? 0);
-    const waves: Wave[] = canaries.length > 0 ? [{ title: CANARIES, cells: canaries }] : [];
-    const size = plan?.max_in_flight ?? cells.length;
-    const total = cells.length > 0 ? Math.ceil(cells.length / size) : 0;
-    const perRow = Math.ceil(total / MAX_ROWS);
-    for (let first = 0; first < total; first += perRow) {
-        const last = Math.min(total, first + perRow);
-        const numbered = last - first > 1 ? `Waves ${first + 1}–${last}` : `Wave ${last}`;
-        const title = total > 1 ? numbered : canaries.length > 0 ? "Remaining agents" : "All agents";
-        waves.push({ title, cells: cells.slice(first * size, last * size) });
-    }
+    const waves: Wave[] = [{ title: CANARIES, cells: canaries }, { title: canaries.length > 0 ? "Remaining agents" : "All agents", cells }];
     const rank = (cell: Cell) => (FAILED.includes(cell.stage) ? 0 : 1);
     for (const wave of waves) wave.cells.sort((a, b) => rank(a) - rank(b) || a.agent - b.agent);
-    return waves;
+    return waves.filter((wave) => wave.cells.length > 0);
 }

@@ -1,17 +1,17 @@
 /** The list of agents with search, filters and actions. The filters are part of the address. */
 
 import { Component, h } from "preact";
-import { FIXED_CHOICES, readChoices, readLabels } from "../api/agent_choices";
+import { FIXED_CHOICES, readChoices, readLabels, readOutdated } from "../api/agent_choices";
 import type { Target } from "../api/agents";
 import { requests } from "../api/client";
 import type { Agent } from "../api/lists";
 import { can } from "../api/permissions";
-import { type Choice, parseTyped, withChips } from "../lib/agents/chips";
+import { type Chip, type Choice, parseTyped, withChips } from "../lib/agents/chips";
 import { storedPlace, storePlace } from "../lib/agents/place";
 import type { View } from "../lib/agents/views";
-import { chosenColumns, type Column, columnsOf, keepColumns, searchOf, selectOf } from "../lib/columns";
+import { chosenColumns, type Column, columnsFor, columnsOf, keepColumns, searchOf, selectOf } from "../lib/columns";
 import { typingDelay } from "../lib/pace";
-import { type AgentFilter, filterOf, toQuery } from "../lib/query";
+import { type AgentFilter, filterOf, toQuery, valuesOf } from "../lib/query";
 import { link } from "../lib/route";
 import { count, plural } from "../lib/time";
 import { Actions } from "../ui/actions";
@@ -45,7 +45,9 @@ interface Visit {
 }
 
 interface State extends Visit {
+    /** The columns that the user chose. The filter can replace some: see `columns()`. */
     columns: Column[];
+    outdated: Chip | null;
     choices: Choice[];
     hasAllLabels: boolean;
     total: number | null;
@@ -63,7 +65,7 @@ function visitOf(query: Record<string, string>): Visit {
 }
 
 export class AgentsPage extends Component<Props, State> {
-    state: State = { ...visitOf(this.props.query), columns: columnsOf(chosenColumns()), choices: FIXED_CHOICES, hasAllLabels: true, total: null, exported: null };
+    state: State = { ...visitOf(this.props.query), columns: columnsOf(chosenColumns()), outdated: null, choices: FIXED_CHOICES, hasAllLabels: true, total: null, exported: null };
     private table: AgentTable | undefined;
     private timer: number | undefined;
     private addressing: number | undefined;
@@ -71,6 +73,7 @@ export class AgentsPage extends Component<Props, State> {
     /** First agent of the list, or `null` until the list fits to what the user typed. */
     private first: Agent | null | undefined = null;
     private opensFirst = false;
+    private shown: Column[] = [];
     /** A click or Enter may lead to another page, so a change that waits is stored before. */
     private readonly beforeLeaving = (event: Event) => {
         if (this.addressing !== undefined && (!(event instanceof KeyboardEvent) || event.key === "Enter")) this.store();
@@ -79,6 +82,7 @@ export class AgentsPage extends Component<Props, State> {
     componentDidMount(): void {
         for (const type of ["click", "keydown"]) window.addEventListener(type, this.beforeLeaving, true);
         void this.loadChoices();
+        void readOutdated().then((outdated) => this.setState({ outdated }), () => undefined);
     }
 
     componentWillReceiveProps(next: Props): void {
@@ -108,6 +112,13 @@ export class AgentsPage extends Component<Props, State> {
         if (!labels?.choices.length || hadLabels || this.state.selection.ids === null) return;
         const columns = columnsOf(chosenColumns(true));
         if (selectOf(columns) !== selectOf(this.state.columns)) this.setState({ columns });
+    }
+
+    /** Returns the columns of the list. Equal columns stay the same array, because the table reads its rows again for a new one. */
+    private columns(): Column[] {
+        const columns = columnsFor(this.state.columns, valuesOf(this.state.filter, "status"));
+        if (columns.length !== this.shown.length || columns.some((column, index) => column !== this.shown[index])) this.shown = columns;
+        return this.shown;
     }
 
     private query(): Record<string, string> {
@@ -184,19 +195,19 @@ export class AgentsPage extends Component<Props, State> {
     }
 
     private target(): Target {
-        const { search, filter, columns, selection, total } = this.state;
+        const { search, filter, selection, total } = this.state;
         const ids = selection.ids ? [...selection.ids] : null;
         // The command list and the audit log name a whole group.
         const group = this.state.choices.find(({ key, value }) => key === "group" && value === filter.group)?.value;
         const isGroup = group && !ids && !search && Object.keys(filter).length === 1;
-        return { ids, group: isGroup ? group : undefined, q: toQuery(filter), search: searchOf(search, columns), label: plural(ids ? ids.length : total ?? 0, "agent") };
+        return { ids, group: isGroup ? group : undefined, q: toQuery(filter), search: searchOf(search, this.columns()), label: plural(ids ? ids.length : total ?? 0, "agent") };
     }
 
     private async exportAll(): Promise<void> {
-        const { columns, sort } = this.state;
+        const { sort } = this.state;
         this.setState({ exported: 0 });
         try {
-            const [file, agents] = await toCsv({ ...this.target(), ids: null }, columns, sort, (exported) => this.setState({ exported }));
+            const [file, agents] = await toCsv({ ...this.target(), ids: null }, this.columns(), sort, (exported) => this.setState({ exported }));
             download(file, "agents.csv");
             notify(`${plural(agents, "agent")} exported.`);
         } catch (error) {
@@ -207,7 +218,7 @@ export class AgentsPage extends Component<Props, State> {
     }
 
     render(): JSX.Element {
-        const { text, search, filter, sort, columns, selection, choices, hasAllLabels, isRegistering } = this.state;
+        const { text, search, filter, sort, selection, choices, hasAllLabels, isRegistering } = this.state;
         const q = toQuery(filter);
         return (
             <div class="fill">
@@ -220,7 +231,7 @@ export class AgentsPage extends Component<Props, State> {
                     q={q}
                     search={search}
                     sort={sort}
-                    columns={columns}
+                    columns={this.columns()}
                     selection={selection}
                     top={this.top}
                     empty={<EmptyList search={search} hasFilter={Boolean(q)} clear={() => this.type("", {})} />}
@@ -257,14 +268,14 @@ export class AgentsPage extends Component<Props, State> {
 
     /** The actions take the place of the hints, so that no row moves under the mouse. */
     private bar(): JSX.Element {
-        const { search, filter, choices, selection, total } = this.state;
+        const { search, filter, choices, outdated, selection, total } = this.state;
         const selected = selection.ids ? selection.ids.size : total ?? 0;
         const type = (text: string, next: AgentFilter) => {
             this.type(text, next);
             document.getElementById("search")?.focus();
         };
         if (selected === 0) {
-            return <FilterHints search={search} filter={filter} choices={choices} take={(chip) => type("", withChips(filter, [chip]))} begin={(key) => type(`${search} ${key}:`.trimStart(), filter)} />;
+            return <FilterHints search={search} filter={filter} choices={choices} outdated={outdated} take={(chip, rest = "") => type(rest, withChips(filter, [chip]))} begin={(key) => type(`${search} ${key}:`.trimStart(), filter)} />;
         }
         return (
             <div class="selection" role="region" aria-label="Actions for selected agents">

@@ -181,7 +181,7 @@ export class CommandPage extends Component<{ id: string }, State> {
             return (
                 <tr key={delivery.agent}>
                     <td class="wrap"><a href={link(["agents", delivery.agent])}>{name}</a></td>
-                    <td><Badge state={delivery.stage} tone={FAILED.includes(delivery.stage) ? "bad" : undefined} /></td>
+                    <td><Badge state={delivery.stage} /></td>
                     <td class="wrap">{[evidenceOf(delivery), filesInWords(delivery)].filter(Boolean).join("; ")}</td>
                     <td><Time at={delivery.since} /></td>
                     <td><button type="button" class="plain" aria-label={`Details of ${name}`} onClick={() => select(delivery.agent)}>Details</button></td>

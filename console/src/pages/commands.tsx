@@ -4,7 +4,7 @@ import send from "bootstrap-icons/send.svg";
 import { Component, h } from "preact";
 import { get } from "../api/client";
 import type { Command } from "../api/schema";
-import { progressOf } from "../lib/progress";
+import { FAILED, failuresInWords, progressOf } from "../lib/progress";
 import { link } from "../lib/route";
 import { count, plural } from "../lib/time";
 import { describe } from "../lib/words";
@@ -70,20 +70,20 @@ export class CommandsPage extends Component<object, { kind: string; finished: st
 
 function noCommands(): JSX.Element {
     return (
-        <EmptyState icon={send} title="No commands yet" text="Restart or upgrade agents in waves, and see which ones have confirmed.">
+        <EmptyState icon={send} title="No commands yet" text="Restart or upgrade a few agents at a time, and see which ones have confirmed.">
             <a class="button" href={link(["agents"])}>Select agents</a>
         </EmptyState>
     );
 }
 
 function row(command: Command): JSX.Element {
-    const { done, failed } = progressOf(command);
+    const [{ done }, failed] = [progressOf(command), failuresInWords((stage) => command.stages[stage] ?? 0)];
     return (
         <tr key={String(command.id)}>
             <td class="wrap"><a href={link(["commands", String(command.id)])}>{describe(command)}</a></td>
             <td>{command.id}</td>
             <td><CommandBadge command={command} /></td>
-            <td>{count(done)} of {count(command.deliveries)}{failed > 0 ? <span class="bad-text">, {count(failed)} failed</span> : null}</td>
+            <td>{count(done)} of {count(command.deliveries)}{failed ? <span class="bad-text">, {failed}</span> : null}</td>
             <td>{command.issuer ?? "–"}</td>
             <td><Time at={command.issued_at} /></td>
         </tr>
@@ -92,10 +92,10 @@ function row(command: Command): JSX.Element {
 
 /** A bar with the state of all deliveries of a command. */
 export function Progress(props: { command: Command }): JSX.Element {
-    const { done, failed, open, held, cancelled } = progressOf(props.command);
+    const { done, open, held, cancelled } = progressOf(props.command);
     const shares = [
         { name: "confirmed", value: done },
-        { name: "failed", value: failed },
+        ...FAILED.map((name) => ({ name, value: props.command.stages[name] ?? 0 })),
         { name: "running", value: open },
         { name: "held", value: held },
         { name: "cancelled", value: cancelled },

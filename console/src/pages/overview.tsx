@@ -64,7 +64,7 @@ function noAgents(): JSX.Element {
     if (!can("agent:create")) return <EmptyState icon={display} title="No agents" text="No agents are registered, or you do not have permission to view them." />;
     return (
         <div>
-            <EmptyState icon={display} title="No agents yet" text="One command installs an agent and connects it to all nodes.">
+            <EmptyState icon={display} title="No agents yet" text="One command installs an agent and connects it to the cluster.">
                 <a class="button primary" href={link(["add-agent"])}>Add agent</a>
             </EmptyState>
             {isQuickStart() ? <NextSteps /> : null}

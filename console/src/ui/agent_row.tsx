@@ -53,8 +53,10 @@ function cell(column: Column, agent: Agent, search: string): JSX.Element {
         case "name":
             return <a href={link(["agents", agent.id])} title={text}>{marked(text, search)}</a>;
         case "status":
+            return <span title={agent.offlineReason}><Badge state={text} /></span>;
         case "files":
             return <Badge state={text} />;
+        case "offline":
         case "seen":
         case "event":
         case "added":

@@ -38,6 +38,9 @@ const VERBS: Record<Kind, string> = { restart: "Restart", reconnect: "Reconnect"
 /** Number of agents from which the dialog proposes a canary. A reconnect leaves the agent running, and needs none. */
 const CANARY_FROM = 5;
 
+/** Time after which a dry run is repeated while the cluster is unavailable, in milliseconds. */
+const RETRY_DELAY = 3_000;
+
 export class CommandDialog extends Component<Props, State> {
     state: State = {
         rollout: { ...DEFAULT_ROLLOUT, kind: this.props.kind },
@@ -88,7 +91,9 @@ export class CommandDialog extends Component<Props, State> {
             if (!signal.aborted) this.setState({ body, result, selected, problem: null });
         } catch (error) {
             if (signal.aborted) return;
-            this.setState({ result: null, problem: problemFrom(error) });
+            const problem = problemFrom(error);
+            this.setState({ result: null, problem });
+            if (problem.isTemporary) this.timer = window.setTimeout(() => void this.preview(), RETRY_DELAY);
         }
     }
 

@@ -3,10 +3,11 @@
 import { Component, h } from "preact";
 import { requests } from "../api/client";
 import { health } from "../api/nodes";
-import { Problem, problemFrom } from "../api/problem";
+import { Problem, problemFrom, WITHOUT_QUORUM } from "../api/problem";
 import { follow, Kind } from "../api/watch";
 import { Observable } from "../lib/emitter";
 import { refreshDelay, retryDelay } from "../lib/pace";
+import { Following } from "./frame/following";
 
 interface Props<T> {
     /** Names what `load` reads. A new id loads at once and keeps the old data on the page until then. */
@@ -141,6 +142,16 @@ export class Live<T> extends Component<Props<T>, State<T>> {
     }
 }
 
+/** A dialog can stay open for longer than the outage that it reports. */
+class Detail extends Following<{ problem: Problem }, object> {
+    protected readonly sources = [health];
+
+    render(): JSX.Element {
+        const { type, detail } = this.props.problem;
+        return <p>{type === WITHOUT_QUORUM && health.value.state === "ready" ? "Nothing was changed. The cluster is available again, so you can retry." : detail}</p>;
+    }
+}
+
 /** `hasData`: whether data of before the problem is below it. */
 export function Failure(props: { problem: Problem; retry?: () => void; hasData?: boolean }): JSX.Element {
     const { problem, retry, hasData } = props;
@@ -148,7 +159,7 @@ export function Failure(props: { problem: Problem; retry?: () => void; hasData?:
     return (
         <div class="notice bad" role="alert">
             <div>
-                <p>{problem.detail}</p>
+                <Detail problem={problem} />
                 {problem.remediation ? <p class="quiet">{problem.remediation}</p> : null}
                 {hasData ? <p class="quiet">The data below may be out of date.{problem.isTemporary ? " Retrying automatically." : ""}</p> : null}
             </div>

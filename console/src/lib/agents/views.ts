@@ -9,7 +9,7 @@ export interface View {
 }
 
 export const BUILT_IN_VIEWS: View[] = [
-    { name: "Disconnected, longest first", query: { status: "disconnected", sort: "lastKeepAlive" } },
+    { name: "Disconnected, longest first", query: { status: "disconnected", sort: "offlineSince" } },
     { name: "Never connected", query: { status: "never_connected" } },
     { name: "Group files out of sync", query: { status: "active", files: "not synced" } },
     { name: "New in the last 24 hours", query: { q: "dateAdd<1d", sort: "-dateAdd" } },

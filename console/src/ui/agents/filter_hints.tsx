@@ -11,15 +11,17 @@ interface Props {
     search: string;
     filter: AgentFilter;
     choices: Choice[];
-    /** Replaces the search by a filter. */
-    take: (chip: Chip) => void;
+    /** The filter for agents with an older version than the manager, once this version is known. */
+    outdated: Chip | null;
+    /** Replaces the search by a filter, and by `rest`. */
+    take: (chip: Chip, rest?: string) => void;
     /** Starts a filter in the search box. */
     begin: (key: FilterKey) => void;
 }
 
 const HINTS = 4;
 
-export function FilterHints({ search, filter, choices, take, begin }: Props): JSX.Element {
+export function FilterHints({ search, filter, choices, outdated, take, begin }: Props): JSX.Element {
     const found = search.length > 1 ? matching(choices, search, filter).slice(0, HINTS) : [];
     const chips: Chip[] = found.length === 0 && isCondition(search) ? [{ key: "q", value: search }] : found;
     const q = toQuery(filter);
@@ -29,6 +31,7 @@ export function FilterHints({ search, filter, choices, take, begin }: Props): JS
             {chips.length > 0
                 ? chips.map((chip) => <button key={`${chip.key}:${chip.value}`} type="button" onClick={() => take(chip)}><ChipText chip={chip} /></button>)
                 : FILTER_KEYS.map((key) => <button key={key} type="button" onClick={() => begin(key)}>{key === "q" ? "condition" : key}</button>)}
+            {outdated && chips.length === 0 ? <button type="button" title="Agents with an older version than the manager" onClick={() => take(outdated, search)}>outdated</button> : null}
             {q ? <button type="button" class="plain" title={q} onClick={() => void copy(q)}>Copy as query</button> : null}
         </div>
     );

@@ -26,13 +26,15 @@ export function DrainVerdict({ node, state }: { node: number; state: string }): 
         const found = items.find((item) => item.node_id === node);
         if (!found || hasFailed) return null;
         const isCritical = found.effects.some(({ severity }) => severity === "critical");
-        const isSafe = !isCritical && found.hosts_compared && !found.enrollment_uncertain;
-        const risk = isCritical ? ", but stopping this host would cause an outage." : ", but not everything could be checked, so stopping this host may not be safe.";
+        const isUncertain = !found.hosts_compared || found.enrollment_uncertain;
+        const verdict =
+            isCritical ? ", but stopping this host would cause an outage."
+            : isUncertain ? ", but not everything could be checked, so stopping this host may not be safe."
+            : found.not_checked.length > 0 ? ". No check speaks against stopping this host, but some checks were incomplete."
+            : ". This host is safe to stop while the other nodes keep running.";
         return (
             <div role="status">
-                <p class={isSafe ? "fine" : "why"}>
-                    The drain has finished{isSafe ? ". This host is safe to stop while the other nodes keep running." : risk}
-                </p>
+                <p class={isCritical || isUncertain ? "why" : "fine"}>The drain has finished{verdict}</p>
                 <p class="quiet">{[...found.effects.map(({ detail }) => detail), ...found.not_checked].join(" ")}</p>
             </div>
         );

@@ -5,7 +5,7 @@ import { change, get } from "../../api/client";
 import { can } from "../../api/permissions";
 import { Problem } from "../../api/problem";
 import { afterRemoval, tolerance, votes } from "../../lib/health";
-import { isLost, type Member, memberName } from "../../lib/members";
+import { isLost, mayHoldEvents, type Member, memberName } from "../../lib/members";
 import { plural } from "../../lib/time";
 import { ask, type Question } from "../kit/confirmation";
 import { notify } from "../notices";
@@ -49,6 +49,7 @@ export function MemberActions(props: { member: Member; members: Member[] }): JSX
     const path = { node_id: member.node_id };
     const agents = plural(member.connected_agents ?? 0, "agent");
     const runs = !isLost(member);
+    const discards = mayHoldEvents(member);
     const button = (...[label, question, done]: Action) => can("cluster:update_config")
         ? <button type="button" class={question.isDangerous ? "danger" : ""} aria-label={`${label}: ${name}`} onClick={() => start(label, question, done)}>{label}</button>
         : null;
@@ -82,12 +83,13 @@ export function MemberActions(props: { member: Member; members: Member[] }): JSX
                             <li><b>{afterRemoval(members, member)}</b>{member.voter ? " To keep the number of voters, replace the node instead." : ""}</li>
                             <li><b>All users will be logged out,</b> including you and any scripts, because the node holds the token signing key.</li>
                             {runs ? <li>The node will shut down. Its {agents} must fail over to other nodes, and any events still queued on it will not be delivered.</li> : null}
+                            {discards ? <li><b>Events that still wait on its disk will be lost.</b> To deliver them, start the node and its manager first.</li> : null}
                             <li>This cannot be undone. To rejoin, the machine needs a new node ID and an empty data directory.</li>
                         </ul>
                     ),
                     typed: name,
                     isDangerous: true,
-                    run: async () => change("DELETE /v1/cluster/members/{node_id}", { path, query: await onlyFor(members) }),
+                    run: async () => change("DELETE /v1/cluster/members/{node_id}", { path, query: { ...await onlyFor(members), discard_events: discards || undefined } }),
                 }, `${name} was removed.`)}
         </div>
     );

@@ -2,7 +2,7 @@
 
 import { Component, h } from "preact";
 import { change, get, sleep } from "../../api/client";
-import { isLost, type Member, memberName, nameIn } from "../../lib/members";
+import { isLost, mayHoldEvents, type Member, memberName, nameIn } from "../../lib/members";
 import { count } from "../../lib/time";
 import { Dialog } from "../dialog";
 import { Form } from "../kit/form";
@@ -28,8 +28,13 @@ export class NewMember extends Component<{ members: Member[]; close: () => void 
         this.aborter.abort();
     }
 
+    private discardsEvents(): boolean {
+        return this.props.members.some((member) => String(member.node_id) === this.state.old && mayHoldEvents(member));
+    }
+
     private async send(): Promise<void> {
         const { id, address, old } = this.state;
+        const discard_events = this.discardsEvents() || undefined;
         const path = { node_id: Number(id) };
         this.setState({ progress: `Adding node ${id}…` });
         try {
@@ -37,7 +42,7 @@ export class NewMember extends Component<{ members: Member[]; close: () => void 
             notify(`Node ${id} is joining as a learner.`);
             if (old) {
                 await this.caughtUp(path.node_id);
-                await change("PUT /v1/cluster/members/{node_id}/vote", { path, query: { instead_of: Number(old) } });
+                await change("PUT /v1/cluster/members/{node_id}/vote", { path, query: { instead_of: Number(old), discard_events } });
                 notify(`Node ${id} is replacing ${nameIn(this.props.members, Number(old))}.`);
             }
             this.props.close();
@@ -85,7 +90,7 @@ export class NewMember extends Component<{ members: Member[]; close: () => void 
                         </Field>
                     </div>
                     {old
-                        ? <p class="why">The old node will be removed permanently, and all users will be logged out.</p>
+                        ? <p class="why">The old node will be removed permanently, and all users will be logged out.{this.discardsEvents() ? " Events that still wait on its disk will be lost." : ""}</p>
                         : <p class="quiet">The node joins as a learner: it serves agents, but does not vote until you promote it.</p>}
                     <p role="status">{progress}</p>
                 </Form>

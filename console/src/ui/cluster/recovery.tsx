@@ -3,6 +3,7 @@ import { get } from "../../api/client";
 import type { AdviceStep } from "../../api/schema";
 import { type Health, nextStep } from "../../lib/health";
 import { CopyBlock } from "../kit/copy_block";
+import { ManualLink, withManualLinks } from "../kit/manual_link";
 import { Live } from "../live";
 import { Panel } from "../parts";
 
@@ -17,10 +18,10 @@ export function Recovery(props: { health: Health }): JSX.Element {
     const render = (steps: AdviceStep[]) => (
         <ol class="consequences">
             {steps.length === 0 ? <li key="first">Start the missing nodes, and read their logs. Do not restart a running node, because it still serves agents.</li> : null}
-            {steps.map(({ text, command }) => <li key={text}>{text}<CopyBlock label="command" text={command} /></li>)}
+            {steps.map(({ text, command }) => <li key={text}>{withManualLinks(text)}<CopyBlock label="command" text={command} /></li>)}
             <li key="last">
                 As a last resort, if the failed nodes' disks are gone, start a new cluster from a surviving node. This can lose
-                acknowledged changes. Follow “Two of three nodes are lost” in the runbook.
+                acknowledged changes. Follow <ManualLink page="docs/operations/lost-node.md#two-of-three-nodes-are-lost">Two of three nodes are lost</ManualLink> in the manual.
             </li>
         </ol>
     );

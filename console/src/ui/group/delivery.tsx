@@ -96,7 +96,7 @@ class Fields extends Component<{ staging: Staging; reach: string; choice: Choice
             this.forceUpdate();
         };
         const preview = async () => dryRun({ canary: typedNumber(choice.canary) });
-        const staged = "The change goes to the canaries first, then to the other agents in waves. If agents reject the files or go offline, the change is rolled back automatically.";
+        const staged = "The change goes to the canaries first, then to the other agents, a few at a time. If agents reject the files or go offline, the change is rolled back automatically.";
         return (
             <div class="delivery">
                 <Field label="Reason for the change" hint="Shown in the group's history.">

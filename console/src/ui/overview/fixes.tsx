@@ -7,6 +7,7 @@ import type { ClusterProblem, Command, ProblemAdvice } from "../../api/schema";
 import { planOf } from "../../pages/command";
 import { Dialog } from "../dialog";
 import { CopyBlock } from "../kit/copy_block";
+import { withManualLinks } from "../kit/manual_link";
 import { notifyFailure } from "../notices";
 import { RetryDialog } from "../rollout/retry_dialog";
 
@@ -38,7 +39,7 @@ class Steps extends Component<{ advice: ProblemAdvice; detail: string }, { isOpe
 
     render(): JSX.Element {
         const { action, steps } = this.props.advice;
-        const items = steps.map(({ text, command }) => <div><p>{text}</p><CopyBlock text={command} label="text" /></div>);
+        const items = steps.map(({ text, command }) => <div><p>{withManualLinks(text)}</p><CopyBlock text={command} label="text" /></div>);
         return (
             <div>
                 <button type="button" onClick={() => this.setState({ isOpen: true })}>{action}</button>

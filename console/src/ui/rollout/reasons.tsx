@@ -25,7 +25,7 @@ export function Causes(props: { reasons: ReasonCount[]; examples: Delivery[]; se
         const named = known.slice(0, NAMED);
         return (
             <li key={`${stage} ${reason}`}>
-                <b class="bad-text">{count(agents)}</b> × {reasonInWords(reason)}
+                <b class="bad-text">{count(agents)}</b> {stage}: {reasonInWords(reason)}
                 {answers.slice(0, NAMED).map((answer) => <p key={answer}><code>{answer}</code></p>)}
                 <p class="examples">
                     {named.map(({ agent, name }) => <button key={agent} type="button" class="plain" onClick={() => props.select(agent)}>{name ?? agent}</button>)}
@@ -34,7 +34,7 @@ export function Causes(props: { reasons: ReasonCount[]; examples: Delivery[]; se
             </li>
         );
     };
-    return causes.length > 0 ? <Panel title="Failures by cause"><ul class="causes">{causes.map(line)}</ul></Panel> : null;
+    return causes.length > 0 ? <Panel title="Not confirmed, by cause"><ul class="causes">{causes.map(line)}</ul></Panel> : null;
 }
 
 export function Proofs(props: { command: Command; reasons: ReasonCount[] }): JSX.Element | null {

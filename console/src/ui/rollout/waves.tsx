@@ -1,7 +1,7 @@
 /** One cell for each agent of a command. The cells are on a canvas: 50,000 elements would block the page for seconds. */
 
 import { Component, h } from "preact";
-import { CANARIES, type Cell, DONE, FAILED, type Wave } from "../../lib/progress";
+import { CANARIES, type Cell, DONE, FAILED, failuresInWords, type Wave } from "../../lib/progress";
 import { count } from "../../lib/time";
 import { Dialog } from "../dialog";
 import { tone } from "../parts";
@@ -25,11 +25,11 @@ export function Waves(props: { waves: Wave[]; select: Select }): JSX.Element {
         // The canaries of a large rollout keep large cells.
         const [, pitch] = PITCHES.find(([most]) => (title.startsWith(CANARIES) ? cells.length : total) <= most) ?? PITCHES[0];
         const among = (stages: string[]) => cells.reduce((sum, cell) => sum + Number(stages.includes(cell.stage)), 0);
-        const [done, failed] = [`${count(among(DONE))} of ${count(cells.length)}`, among(FAILED)];
+        const [done, failed] = [`${count(among(DONE))} of ${count(cells.length)}`, failuresInWords((stage) => among([stage]))];
         return (
             <li key={title}>
-                <p><b>{title}</b> <span class="quiet">{done}{failed > 0 ? "," : ""}</span>{failed > 0 ? <span class="bad-text"> {count(failed)} failed</span> : null}</p>
-                <Row cells={cells} pitch={pitch} title={title} label={`${title}: ${done} done, ${count(failed)} failed`} select={props.select} />
+                <p><b>{title}</b> <span class="quiet">{done}{failed ? "," : ""}</span>{failed ? <span class="bad-text"> {failed}</span> : null}</p>
+                <Row cells={cells} pitch={pitch} title={title} label={`${title}: ${done} done, ${failed || "0 failed"}`} select={props.select} />
                 {note ? <p class="quiet note">{note}</p> : null}
             </li>
         );
@@ -101,7 +101,7 @@ class Cells extends Component<Props, object> {
         this.draw();
     }
 
-    /** Most waves of a running rollout do not change. */
+    /** A refresh often changes no cell. */
     componentDidUpdate(previous: Props): void {
         const { cells, pitch } = this.props;
         const isSame = pitch === previous.pitch && cells.length === previous.cells.length
@@ -167,7 +167,6 @@ class Cells extends Component<Props, object> {
 
 /** Returns the variable with the colour of a stage. */
 function colourOf(stage: string): string {
-    if (FAILED.includes(stage)) return "bad";
     return stage === "held" ? "line-control" : tone(stage);
 }
 
