@@ -43,10 +43,8 @@ pub(crate) async fn restart_all(api: &Api, agents: &[Agent]) {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "slow, needs docker"]
-async fn containers_serve_during_kills_upgrades_and_replacement() {
-    let mut containers = Containers::start(PROGRAM, timings::DEADLINE).await;
+/// Enrolls and starts six agents, and restarts them once.
+async fn start_agents(containers: &Containers) -> Vec<Agent> {
     let of_all = |port: u16| (0..3).map(|number| containers.port(number, port).to_string()).collect::<Vec<_>>();
     let names = (1..=6).map(|number| format!("contained-{number}"));
     let open = Enroller::new(of_all(1515)).with_attempts(1, Duration::ZERO).enroll("without-password", 0).await;
@@ -65,6 +63,14 @@ async fn containers_serve_during_kills_upgrades_and_replacement() {
         })
         .collect();
     restart_all(containers.api(0), &agents).await;
+    agents
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs docker"]
+async fn containers_pass_drills_that_kill_and_pause_them() {
+    let containers = Containers::start(PROGRAM, timings::DEADLINE).await;
+    let agents = start_agents(&containers).await;
 
     // A new agent refuses a restart while it loads its group files, so it may have received more than one.
     let received = || Vec::from_iter(agents.iter().map(|agent| agent.stats().get(Count::RestartsReceived)));
@@ -79,6 +85,14 @@ async fn containers_serve_during_kills_upgrades_and_replacement() {
         Drill::of(containers.command(PROGRAM).into(), &arguments).end().await.assert_passed(faults);
     }
     assert_eq!(received(), before, "a drill restarted other agents");
+    restart_all(containers.api(0), &agents).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow, needs docker"]
+async fn containers_serve_during_a_kill_upgrades_and_replacement() {
+    let mut containers = Containers::start(PROGRAM, timings::DEADLINE).await;
+    let agents = start_agents(&containers).await;
 
     containers.kill(2).await;
     let group = json!({ "group_id": "without-3" });
