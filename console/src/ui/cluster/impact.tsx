@@ -27,14 +27,15 @@ export function DrainVerdict({ node, state }: { node: number; state: string }): 
         if (!found || hasFailed) return null;
         const isCritical = found.effects.some(({ severity }) => severity === "critical");
         const isUncertain = !found.hosts_compared || found.enrollment_uncertain;
+        const isIncomplete = found.not_checked.length > 0;
         const verdict =
             isCritical ? ", but stopping this host would cause an outage."
             : isUncertain ? ", but not everything could be checked, so stopping this host may not be safe."
-            : found.not_checked.length > 0 ? ". No check speaks against stopping this host, but some checks were incomplete."
+            : isIncomplete ? ". No check speaks against stopping this host, but some checks were incomplete."
             : ". This host is safe to stop while the other nodes keep running.";
         return (
             <div role="status">
-                <p class={isCritical || isUncertain ? "why" : "fine"}>The drain has finished{verdict}</p>
+                <p class={isCritical || isUncertain ? "why" : isIncomplete ? "preview" : "fine"}>The drain has finished{verdict}</p>
                 <p class="quiet">{[...found.effects.map(({ detail }) => detail), ...found.not_checked].join(" ")}</p>
             </div>
         );
