@@ -307,6 +307,18 @@ impl Cluster {
         old
     }
 
+    /// Works like [`Cluster::kill_leader`], for a node that has led earlier. If an election has replaced the node since,
+    /// it gets the leadership back first.
+    ///
+    /// # Panics
+    /// If another node was killed.
+    pub async fn kill_as_leader(&mut self, node: usize) {
+        if self.leader().await.0 != node {
+            self.transfer_leadership(node).await;
+        }
+        assert_eq!(self.kill_leader().await, node);
+    }
+
     /// Transfers the leadership to a node.
     ///
     /// # Panics

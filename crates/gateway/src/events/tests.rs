@@ -225,6 +225,8 @@ async fn only_unread_events_are_sent_again() {
     let daemon = analysis(&site.path());
     site.offer_all(0..600);
     expect(&daemon, 0..600);
+    let spool = &site.metrics.spool;
+    until("the first events have left the spool", || spool.delivered.get() == 600 && spool.oldest_seconds.get() == 0);
     let mut offered = 600;
     until("the daemon has not read for a second", || {
         if site.metrics.spool.delivered.get() == offered {

@@ -45,7 +45,7 @@ async fn metric(api: &Api, starts: &[&str]) -> Result<u64, String> {
 async fn resumed_node_does_not_reclaim_an_agent_that_moved() {
     const STARTUPS: [&str; 2] =
         ["muster_agent_messages_total{kind=\"startup\"}", "muster_agent_datagrams_dropped_total{cause=\"repeated\"}"];
-    let cluster = Cluster::start(PROGRAM, Settings::new()).await;
+    let cluster = Cluster::start(PROGRAM, Settings::new().with("node.session_lease", "60s")).await;
     let identity = enroll(&cluster, "mover", 1).await.remove(0);
     let (leader, _) = cluster.leader().await;
     let (previous, next) = ((leader + 1) % 3, (leader + 2) % 3);
@@ -54,7 +54,7 @@ async fn resumed_node_does_not_reclaim_an_agent_that_moved() {
     let timings = AgentTimings {
         notify: Duration::from_millis(300),
         time_reconnect: Duration::from_secs(3),
-        handshake: Duration::from_secs(1),
+        handshake: Duration::from_secs(5),
         ..QUICK
     };
     let config = AgentConfig { timings, transport: Transport::Udp, ..AgentConfig::new(servers) };

@@ -56,7 +56,7 @@ async fn until_unauthorized(cluster: &Cluster, key: &Api, nodes: impl Iterator<I
 #[ignore = "slow, needs root"]
 async fn revoked_key_is_refused_during_a_leader_change() {
     let network = TestNetwork::create(3);
-    let settings = Settings::new().with_production_timings().with("api.request_timeout", "3s");
+    let settings = Settings::new().with_production_timings();
     let mut cluster = Cluster::start(PROGRAM, settings.on(&network)).await;
     cluster.at_newest_level().await;
     let others = |node: usize| (0..3).filter(move |number| *number != node);

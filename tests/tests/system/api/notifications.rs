@@ -17,6 +17,7 @@ use toml::{Table, Value, toml};
 use crate::PROGRAM;
 
 const DEADLINE: Duration = Duration::from_secs(60);
+const UNHEALTHY: &str = " is unhealthy";
 const SECRET: &str = "secret of the receiver";
 
 fn webhook(name: &str, receiver: &WebhookReceiver) -> Table {
@@ -72,10 +73,18 @@ fn assert_signed(request: &WebhookRequest) {
     hmac::verify(&key, &signed, &bytes(signature)).unwrap_or_else(|_| panic!("wrong signature {header}"));
 }
 
-/// Returns the messages about single nodes. At the start, there may be one about the whole cluster.
+/// Returns the messages about single nodes. At the start, there may be one about the whole cluster. A busy machine causes
+/// warnings about the health of a node, which [`assert_no_false_warning`] checks.
 fn about_nodes(receiver: &WebhookReceiver) -> Vec<WebhookRequest> {
-    let requests = receiver.requests().into_iter();
-    requests.filter(|request| request.text("title").starts_with("node-")).collect()
+    let is_about_node = |title: &str| title.starts_with("node-") && !title.ends_with(UNHEALTHY);
+    receiver.requests().into_iter().filter(|request| is_about_node(&request.text("title"))).collect()
+}
+
+/// Checks that no node was reported as unhealthy, unless a node was overloaded.
+fn assert_no_false_warning(cluster: &Cluster, receiver: &WebhookReceiver) {
+    let warning = receiver.requests().into_iter().find(|request| request.text("title").ends_with(UNHEALTHY));
+    let was_overloaded = (0..3).any(|node| cluster.node(node).log().contains("is overloaded"));
+    assert!(warning.is_none() || was_overloaded, "{warning:?}");
 }
 
 /// Returns the titles of the accepted messages about nodes, in the order of their arrival.
@@ -134,6 +143,7 @@ async fn lost_node_causes_one_signed_message_per_receiver() {
     cluster.node_mut(lost).start();
     until_accepted(&receiver, &[&titles[1]]).await;
     assert_eq!(accepted(&receiver), titles);
+    assert_no_false_warning(&cluster, &receiver);
     // Mail is for lost nodes only. The server refused one recipient for now.
     let expected = [["operations@example.com"], ["later@example.com"]];
     until("each recipient has the mail once", DEADLINE, async || {
@@ -178,13 +188,13 @@ async fn notifications_survive_receiver_and_leader_failures() {
     until("the receiver is reported as failed", DEADLINE, async || {
         let listed = cluster.api(leader).get("/v1/notifications").await.map_err(|error| format!("{error:?}"))?.body;
         let is_known = listed["failures"][0]["error"].as_str().is_some_and(|error| error.contains("status 503"));
-        if is_known { Ok(()) } else { Err(listed.to_string()) }
+        if is_known && !about_nodes(&receiver).is_empty() { Ok(()) } else { Err(listed.to_string()) }
     })
     .await;
     cluster.node_mut(follower).start();
     cluster.node_ready(follower).await;
 
-    assert_eq!(cluster.kill_leader().await, leader);
+    cluster.kill_as_leader(leader).await;
     receiver.respond_with(200);
     let name = |node: usize| cluster.node(node).layout().name();
     let mut titles = [
@@ -208,6 +218,7 @@ async fn notifications_survive_receiver_and_leader_failures() {
     once.sort_unstable();
     titles.sort_unstable();
     assert_eq!(once, titles);
+    assert_no_false_warning(&cluster, &receiver);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -92,7 +92,7 @@ async fn watch_resumes_on_another_node_without_gap_or_duplicate() {
 
     // The client is connected to the leader.
     let dead = cluster.node(leader).layout().name().to_owned();
-    assert_eq!(cluster.kill_leader().await, leader);
+    cluster.kill_as_leader(leader).await;
     let survivor = (leader + 1) % cluster.size();
     listed(cluster.api(survivor), Some(&dead)).await;
     cluster.node_mut(leader).start();

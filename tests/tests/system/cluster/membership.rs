@@ -32,13 +32,14 @@ pub(super) async fn muster_cluster(cluster: &Cluster, via: usize, arguments: &[&
     timeout(DEADLINE, command.output()).await.expect("the program ends within the timeout").expect("the program starts")
 }
 
-/// Runs `muster cluster` successfully, and returns its output. A new node may not listen yet, so the command is repeated
-/// while the cluster cannot reach it.
+/// Runs `muster cluster` successfully, and returns its output. The command is repeated while a new node does not listen
+/// yet, or while events wait in the spool of a node that is to be removed.
 pub(crate) async fn done(cluster: &Cluster, via: usize, arguments: &[&str]) -> String {
-    let output = until("the cluster reaches the node", DEADLINE, async || {
+    let output = until("the node is ready for the change", DEADLINE, async || {
         let output = muster_cluster(cluster, via, arguments).await;
         let message = String::from_utf8_lossy(&output.stderr).into_owned();
-        if message.contains("is not reachable at") { Err(message) } else { Ok(output) }
+        let reasons_to_wait = ["is not reachable at", "has events that no manager has received yet"];
+        if reasons_to_wait.iter().any(|reason| message.contains(reason)) { Err(message) } else { Ok(output) }
     })
     .await;
     assert!(output.status.success(), "{arguments:?}: {output:?}");
@@ -130,7 +131,11 @@ async fn unsafe_membership_changes_are_refused_with_advice() {
     let mut cluster = Cluster::start(PROGRAM, Settings::new().single()).await;
     let second = cluster.join();
     let address = cluster.node(second).layout().peers.to_string();
-    let before = done(&cluster, 0, &["status"]).await;
+    let changed_at = async |cluster: &Cluster| {
+        let members = cluster.api(0).get("/v1/cluster/members").await.expect("the node responds").success();
+        members["set_at"].as_u64().expect("the members have a log index")
+    };
+    let before = changed_at(&cluster).await;
     for (arguments, why) in [
         (&["remove", "--node", "1"][..], "add and promote another node first"),
         (&["promote", "--node", "7"], "node 7 is not a member of the cluster"),
@@ -143,7 +148,7 @@ async fn unsafe_membership_changes_are_refused_with_advice() {
         let message = String::from_utf8_lossy(&output.stderr).into_owned();
         assert!(!output.status.success() && message.contains(why), "{arguments:?}: {message}");
     }
-    assert_eq!(done(&cluster, 0, &["status"]).await, before);
+    assert_eq!(changed_at(&cluster).await, before, "the members have changed");
 
     // The cluster refuses a node with the name of a member. The node can then start with another name.
     cluster.node_mut(second).kill().await;

@@ -95,8 +95,11 @@ async fn a_restored_node_is_reported_and_replaced() {
     let command = repair(restored).replace("ID", "4").replace("HOST:PORT", &address);
     done(&cluster, third, &command.split(' ').skip(2).collect::<Vec<_>>()).await;
     cluster.node_ready(new).await;
-    let text = problems(&cluster, new).await;
-    assert!(!text.contains("muster") && !text.contains("_node"), "a problem or an error: {text}");
+    until("no node has a problem", DEADLINE, async || {
+        let text = problems(&cluster, new).await;
+        if text.contains("muster") || text.contains("_node") { Err(text) } else { Ok(()) }
+    })
+    .await;
 
     // The cluster survives a failure again.
     cluster.node_mut(leader).kill().await;

@@ -111,10 +111,15 @@ async fn witness_is_no_place_for_agents() {
     let undone = api.delete("/v1/cluster/members/3/draining").await.expect("a response");
     assert_eq!(undone.status, 409, "{undone:?}");
 
-    let status = done(&cluster, 0, &["status"]).await;
-    let marked: Vec<_> = status.lines().filter(|line| line.ends_with("running (witness)")).collect();
-    assert!(matches!(marked[..], [row] if row.contains("node-3")), "{status}");
-    assert!(status.ends_with("voters: 3 of 3 reachable, tolerates 1 failure\n"), "{status}");
+    // An overloaded node is `degraded` for a while.
+    until("the status shows the witness and three voters", DEADLINE, async || {
+        let status = done(&cluster, 0, &["status"]).await;
+        let marked: Vec<_> = status.lines().filter(|line| line.ends_with("running (witness)")).collect();
+        let is_complete = matches!(marked[..], [row] if row.contains("node-3"))
+            && status.ends_with("voters: 3 of 3 reachable, tolerates 1 failure\n");
+        if is_complete { Ok(()) } else { Err(status) }
+    })
+    .await;
     done(&cluster, WITNESS, &["impact"]).await;
 
     for asked in [0, WITNESS] {

@@ -88,13 +88,16 @@ async fn an_address_that_enrolls_too_many_agents_is_refused_and_counted() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn by_default_an_address_cannot_flood_the_cluster_with_agents() {
+    const REFUSED: &str = "muster_enrollments_total{result=\"rate_limited\"}";
     let site = Arc::new(Site::start().await);
     let began = Instant::now();
     let mut requests = JoinSet::new();
     for client in 0..20 {
         let site = site.clone();
         requests.spawn(async move {
-            for number in 0..60 {
+            // The limit grows with time, so a busy machine needs more requests to reach it.
+            for number in (0..).take_while(|number| *number < 60 || site.count(1, REFUSED) == 0) {
+                assert!(began.elapsed() < 10 * TIMEOUT, "the address is never limited");
                 site.request(1, &format!("OSSEC A:'flood-{client}-{number}'\n")).await;
             }
         });
@@ -102,8 +105,7 @@ async fn by_default_an_address_cannot_flood_the_cluster_with_agents() {
     requests.join_all().await;
     let enrolled = site.replica().view().control.agents().len() as u64;
     let limit = 1_000 + began.elapsed().as_millis() as u64 / 300 + 1;
-    assert!(enrolled <= limit, "{enrolled} agents of 1,200 enrolled, the limit is {limit}");
-    assert!(site.count(1, "muster_enrollments_total{result=\"rate_limited\"}") > 0);
+    assert!(enrolled <= limit, "{enrolled} agents enrolled, the limit is {limit}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -137,6 +137,7 @@ async fn group_with_lost_files_pushes_nothing() {
     put(&site, "default", "agent.conf", *b"<agent_config/>\n").await;
     agent.keepalive_with(own).await;
     assert_eq!(agent.take_push().await.checksum, checksum(&site, agent.id()));
+    site.until_count(PUSHED, 1).await;
     assert_eq!(site.count(1, PUSHED), 1);
 }
 
@@ -332,6 +333,7 @@ async fn trap_11_push_waits_until_the_restart_has_ended() {
     site.until_stage(id, command, Stage::Confirmed).await;
     agent.report_checksum("x").await;
     let pushed = agent.take_push().await;
+    site.until_count(PUSHED, 2).await;
     assert_eq!((pushed.checksum, site.count(1, PUSHED)), (checksum(&site, id), 2));
 }
 

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::before;
 use super::manager::{Manager, recorded};
 use crate::support::layout::Layout;
-use crate::support::server::{ApiResponse, Server, config};
+use crate::support::server::{ApiResponse, Server, config, eventually};
 
 /// Returns the code and the message of the first failed item.
 pub(super) fn failure(response: &ApiResponse) -> (u64, String) {
@@ -178,7 +178,9 @@ async fn forwarded_change_is_sent_once_and_has_an_audit_record() {
     assert!(code == 1914 && reason.contains("did not respond within upstream.timeout"), "{reason}");
     assert_eq!((manager.count("PUT /manager/configuration"), manager.count("PUT /manager/analysisd/reload")), (3, 1));
 
-    let records = server.send("GET /v1/audit?action=change_manager").await.json()["deeds"].take();
+    let read = async || server.send("GET /v1/audit?action=change_manager").await.json()["deeds"].take();
+    eventually("each change has a record", async || read().await.as_array().unwrap().len() >= 4).await;
+    let records = read().await;
     let of_uploads = records.as_array().unwrap().iter().filter(|record| record.to_string().contains(HASH));
     let mut results: Vec<_> = of_uploads.map(|record| record["result"].as_str().unwrap()).collect();
     results.sort_unstable();

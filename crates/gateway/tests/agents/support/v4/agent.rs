@@ -310,8 +310,13 @@ impl Agent {
     pub(crate) async fn reply(&mut self, number: &str, body: &[u8]) {
         let number = RequestNumber::new(number).unwrap();
         self.say(&FromAgent::Reply { number, body }).await;
-        if self.is_udp() {
-            self.expect(&ToAgent::RequestAck(number)).await;
+        while self.is_udp() {
+            let payload = self.receive().await.expect("the node acknowledges the reply");
+            match ToAgent::decode(&payload) {
+                // The node repeats a challenge after a second.
+                ToAgent::Request { number: repeated, command: b"getstate", .. } if repeated == number => {}
+                message => return assert_eq!(message, ToAgent::RequestAck(number)),
+            }
         }
     }
 
