@@ -18,6 +18,7 @@ use muster_raft::{Group, MembersChange};
 use tokio::time::Instant;
 
 use super::membership_audit;
+use super::node_config::settings_of;
 use super::raft_status::member_info;
 use crate::app::App;
 use crate::extract::body::NoBody;
@@ -27,7 +28,6 @@ use crate::request::declared::{QueryOf, invalid};
 use crate::request::params::{NoParams, Params, PathParams};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
-use crate::routes::relay::is_up;
 
 fn to_api(control: &Control, group: &Group) -> Members {
     let leader = Some(group.leader);
@@ -199,7 +199,7 @@ async fn change(
     if !names.into_iter().all(|name| scope.allows(Resource::Node(name))) {
         return app.audited(report, Err(Problem::denied(Action::ClusterUpdateConfig).at(caller.view.index))).await;
     }
-    if let Some(refusal) = lost_spool(&caller.view.control, &change).filter(|_| !discard_events) {
+    if !discard_events && let Some(refusal) = lost_spool(app, &caller.view.control, &change).await {
         return app.audited(report, Err(Problem::conflict(refusal).at(caller.view.index))).await;
     }
     tracing::info!(user = %writer.user(), ?change, "changing cluster members");
@@ -214,8 +214,10 @@ async fn change(
 
 /// Returns a refusal if the change removes a node that may have events in its spool. The spool is not replicated. The last
 /// report of a node that is down lacks the events that it received without a quorum, or while it stopped.
-fn lost_spool(control: &Control, change: &MembersChange) -> Option<String> {
+async fn lost_spool(app: &App, control: &Control, change: &MembersChange) -> Option<String> {
     let (MembersChange::Remove(node) | MembersChange::Replace { old: node, .. }) = *change else { return None };
+    // A repeated request succeeds, although the node no longer responds.
+    app.replica().status().members.iter().find(|member| member.node_id == node)?;
     let (facts, node) = (control.notifications().node(node)?, control.node(node)?);
     let name = &node.name;
     if facts.fault(InterfaceFault::WAITING_EVENTS).or(facts.fault(InterfaceFault::LATE_EVENTS)).is_some() {
@@ -225,7 +227,8 @@ fn lost_spool(control: &Control, change: &MembersChange) -> Option<String> {
         ));
     }
     let has_manager = facts.analysis.is_some() || facts.fault(InterfaceFault::EVENTS).is_some();
-    (has_manager && !is_up(node)).then(|| {
+    // A crashed node keeps its lease for a while, so only a reply proves that the node runs.
+    (has_manager && settings_of(app, node).await.is_err()).then(|| {
         format!(
             "{name} is down, so its disk may have events that no manager has received: start the node and its manager \
              first, or add --discard-events"

@@ -118,7 +118,7 @@ pub(in crate::routes) const API_CONFIG: &str = "/manager/api/config";
 const NODE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Requests the API settings from another node.
-async fn settings_of(app: &App, node: &Node) -> Result<ApiConfiguration, ErrorCode> {
+pub(super) async fn settings_of(app: &App, node: &Node) -> Result<ApiConfiguration, ErrorCode> {
     if !is_up(node) {
         return Err(ErrorCode::NodeUnreachable);
     }

@@ -278,8 +278,16 @@ async fn node_with_waiting_events_is_not_removed() {
     let daemon = stage.start_daemon();
     assert_eq!(numbers_until(&daemon, 99).await, Vec::from_iter(0..100));
     until_refusal(&stage, "", "the members have changed").await;
-    stage.cluster.node_mut(0).stop().await;
-    until_refusal(&stage, "", "node-1 is down, so its disk may have events").await;
+    stage.cluster.node_mut(0).kill().await;
+    // The first decision must be the refusal, although the node still has its lease.
+    let decision = until("a decision", DEADLINE, async || {
+        let response = stage.cluster.api(1).delete("/v1/cluster/members/1?set_at=999999").await;
+        let response = response.expect("the node responds");
+        if response.status == 409 { Ok(response) } else { Err(format!("{response:?}")) }
+    })
+    .await;
+    let text = String::from_utf8_lossy(&decision.bytes);
+    assert!(text.contains("node-1 is down, so its disk may have events"), "{text}");
     until_refusal(&stage, "&discard_events=true", "the members have changed").await;
 }
 
