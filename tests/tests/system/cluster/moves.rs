@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use muster_simulator::{Agent, AgentTimings, Count, Fleet, Member};
-use muster_tests::{Cluster, QUICK, Settings, enroll, fleet_config, logging_config, until};
+use muster_simulator::{Agent, AgentTimings, Count, Fleet, InjectedFaults, Member};
+use muster_tests::{Cluster, QUICK, Settings, enroll, fleet_config, logging_config, until, until_counted};
 use serde_json::{Value, json};
 
 use crate::PROGRAM;
@@ -64,6 +64,23 @@ async fn rebalance_leaves_stock_agents_and_a_drain_names_their_cost() {
     assert!(code == Some(2) && verdict.contains("stopping its host would cause an outage"), "{verdict}");
     until_connected(&cluster, &[8, 0]).await;
     assert_eq!(stock.stats().get(Count::ReconnectsReceived), 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn rebalance_asks_a_silent_agent_again_before_it_gives_up() {
+    let cluster = Cluster::start(PROGRAM, Settings::new().with_nodes(2)).await;
+    cluster.at_newest_level().await;
+    let fleet = agents_on(&cluster, 0, "silent", 2, QUICK).await;
+    until_connected(&cluster, &[2, 0]).await;
+    for agent in fleet.agents() {
+        agent.set_faults(InjectedFaults { never_answers: true, ..InjectedFaults::default() });
+    }
+    let before = fleet.stats().get(Count::Requests);
+
+    let (code, messages) = run(&cluster, &["rebalance"]).await;
+    assert!(code == Some(0) && messages.contains("cannot move"), "{messages}");
+    until_counted(fleet.stats(), Count::Requests, before + 4).await;
+    assert_eq!(fleet.stats().get(Count::ReconnectsReceived), 0);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,7 +6,7 @@
 //!
 //! An agent with slow retries would drop log lines during a move, so it stays unless this node is about to lose its events.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -55,6 +55,8 @@ pub(crate) struct Rebalance {
     moving: HashMap<AgentId, (Epoch, Instant)>,
     /// Agents that this node has tried to move, with the time from which it may try again.
     tried: HashMap<AgentId, Instant>,
+    /// Candidates of the last group that did not reply to their first request. They are asked once more.
+    silent: HashSet<AgentId>,
     /// Start of the node that started last. Each start changes the distribution, so all agents may move again.
     last_start: Timestamp,
     /// How all agents have to move, if this node cannot raise alerts.
@@ -88,6 +90,7 @@ impl Rebalance {
             config,
             moving: HashMap::new(),
             tried: HashMap::new(),
+            silent: HashSet::new(),
             last_start: Timestamp::default(),
             failover: None,
             begun_failover: None,
@@ -246,7 +249,13 @@ impl Rebalance {
         let (now, ids) = (Instant::now(), Vec::from_iter(candidates.iter().map(|(agent, _)| *agent)));
         let lists = server_list::ask(&self.manager, ids).await;
         let (mut leaving, mut staying) = (Vec::new(), 0);
+        let silent_before = std::mem::take(&mut self.silent);
         for (agent, epoch) in candidates {
+            // A short pause of this node or of the agent says nothing about the agent's servers.
+            if !lists.contains_key(&agent) && !silent_before.contains(&agent) {
+                self.silent.insert(agent);
+                continue;
+            }
             let Some(list) = lists.get(&agent).filter(|list| self.may_move(agent, list, control)) else {
                 self.tried.insert(agent, now + REPEAT_DELAY);
                 staying += 1;
