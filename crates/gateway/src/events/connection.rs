@@ -13,7 +13,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use muster_spool::Record;
-use rustix::net::{MMsgHdr, SendAncillaryBuffer, SendFlags, sendmmsg};
+use rustix::io::Errno;
+use rustix::net::{MMsgHdr, SendAncillaryBuffer, SendFlags, send, sendmmsg};
 use socket2::SockRef;
 
 /// Timeout for one write. After it, the thread checks whether the node is stopping, and repeats the write.
@@ -46,6 +47,8 @@ pub(super) struct Connection {
     narrow_at: Instant,
     /// The socket of the last write, if it failed. The next attempt takes the same one.
     failed: Option<Width>,
+    /// Whether a write has found a buffer full, and none has succeeded since.
+    is_blocked: bool,
     /// The newest sent events: at least as many as the kernel holds for a daemon that does not read.
     sent: VecDeque<(Width, Record)>,
     sent_bytes: usize,
@@ -89,6 +92,7 @@ impl Connection {
             wide,
             narrow_at: Instant::now(),
             failed: None,
+            is_blocked: false,
             sent: VecDeque::new(),
             sent_bytes: 0,
             has_all: true,
@@ -100,13 +104,19 @@ impl Connection {
         let is_narrow = now >= self.narrow_at && datagram.len() <= MAX_NARROW;
         let width = if is_narrow && self.failed != Some(Width::Wide) { Width::Narrow } else { Width::Wide };
         self.failed = Some(width);
+        let socket = if width == Width::Narrow { &self.narrow } else { &self.wide };
+        // The duration of a write proves nothing on a busy host, so the first attempt asks the kernel whether it would block.
+        match send(socket, datagram, SendFlags::DONTWAIT | SendFlags::NOSIGNAL) {
+            Err(Errno::AGAIN) => {
+                self.is_blocked = true;
+                socket.send(datagram)?
+            }
+            sent => sent?,
+        };
         if width == Width::Narrow {
-            self.narrow.send(datagram)?;
             self.narrow_at = now + NARROW_INTERVAL;
-        } else {
-            self.wide.send(datagram)?;
         }
-        self.failed = None;
+        (self.failed, self.is_blocked) = (None, false);
         Ok(width)
     }
 
@@ -139,10 +149,9 @@ impl Connection {
     }
 
     /// Returns the events that the daemon has not read, the oldest first. `is_starting`: it has not begun to read.
-    /// `is_blocked`: the last write has found a buffer full.
-    pub(super) fn into_unread(mut self, is_starting: bool, is_blocked: bool) -> Vec<Record> {
+    pub(super) fn into_unread(mut self, is_starting: bool) -> Vec<Record> {
         let first =
-            if is_starting && self.has_all { Some(0) } else { is_blocked.then(|| self.first_unread()).flatten() };
+            if is_starting && self.has_all { Some(0) } else { self.is_blocked.then(|| self.first_unread()).flatten() };
         self.sent.drain(first.unwrap_or(self.sent.len())..).map(|(_, record)| record).collect()
     }
 
@@ -172,8 +181,6 @@ impl Connection {
 
 #[cfg(test)]
 mod tests {
-    use rustix::io::Errno;
-
     use super::*;
 
     fn connected() -> (Connection, UnixDatagram) {
@@ -213,6 +220,20 @@ mod tests {
         let error = connection.send(&oversized, Instant::now()).unwrap_err();
         assert_eq!(Errno::from_io_error(&error), Some(Errno::MSGSIZE));
         assert_eq!(received(&daemon), [b"before"]);
+    }
+
+    #[test]
+    fn only_a_full_buffer_counts_as_blocked() {
+        let (mut connection, daemon) = connected();
+        while connection.send(b"event", Instant::now()).is_ok() {
+            assert!(!connection.is_blocked);
+        }
+        assert!(connection.is_blocked);
+        received(&daemon);
+        connection.send(b"event", Instant::now()).unwrap();
+        drop(daemon);
+        connection.send(b"event", Instant::now()).unwrap_err();
+        assert!(!connection.is_blocked);
     }
 
     #[test]

@@ -177,11 +177,6 @@ impl Pacer {
         self.measured_at = Instant::now();
     }
 
-    /// Returns when the pacer last waited for the daemon.
-    pub(super) fn measured_at(&self) -> Instant {
-        self.measured_at
-    }
-
     /// Returns `None` if the reply has not arrived yet.
     fn request_space(&mut self) -> io::Result<Option<Space>> {
         let mut request = match self.request.take() {

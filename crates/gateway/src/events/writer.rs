@@ -27,9 +27,6 @@ const STATUS_INTERVAL: Duration = Duration::from_millis(100);
 /// Time without progress after which the daemon counts as stalled.
 const STALLED_AFTER: Duration = Duration::from_secs(60);
 
-/// Duration of a write that shows that the buffer of the socket was full.
-const BLOCKED: Duration = Duration::from_millis(1);
-
 /// Largest number of events in one system call.
 const MAX_AT_ONCE: u64 = 64;
 
@@ -84,8 +81,6 @@ pub(super) struct Writer {
     progress_at: Instant,
     /// When the socket was last known to exist.
     checked_at: Instant,
-    /// Whether the last write has found the buffer of the socket full.
-    is_blocked: bool,
 }
 
 impl Writer {
@@ -110,7 +105,6 @@ impl Writer {
             disk,
             progress_at: checked_at,
             checked_at,
-            is_blocked: false,
         }
     }
 
@@ -175,7 +169,7 @@ impl Writer {
     }
 
     fn count_sent(&mut self, events: u64, now: Instant) {
-        (self.is_blocked, self.checked_at, self.progress_at) = (false, now, now);
+        (self.checked_at, self.progress_at) = (now, now);
         self.pacer.count(events);
     }
 
@@ -195,15 +189,11 @@ impl Writer {
             }
         };
         match error.kind() {
-            ErrorKind::WouldBlock | ErrorKind::TimedOut => self.is_blocked = true,
-            ErrorKind::Interrupted => {}
+            ErrorKind::WouldBlock | ErrorKind::TimedOut | ErrorKind::Interrupted => {}
             ErrorKind::ConnectionRefused
             | ErrorKind::ConnectionReset
             | ErrorKind::NotConnected
-            | ErrorKind::BrokenPipe => {
-                self.is_blocked |= now.max(self.pacer.measured_at()).elapsed() >= BLOCKED;
-                self.disconnect();
-            }
+            | ErrorKind::BrokenPipe => self.disconnect(),
             _ if Errno::from_io_error(&error) == Some(Errno::MSGSIZE) => {
                 tracing::debug!(%error, bytes = record.data.len(), "cannot write an event to the analysis daemon");
                 self.reader.reject(TOO_LARGE);
@@ -229,7 +219,7 @@ impl Writer {
     /// that the daemon had not read these events, they wait again.
     fn disconnect(&mut self) {
         let Some(connection) = self.connection.take() else { return };
-        self.reader.put_back(connection.into_unread(self.pacer.is_starting(), std::mem::take(&mut self.is_blocked)));
+        self.reader.put_back(connection.into_unread(self.pacer.is_starting()));
     }
 
     /// Returns whether the socket can be reached.
