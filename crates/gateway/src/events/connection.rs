@@ -105,7 +105,7 @@ impl Connection {
         let width = if is_narrow && self.failed != Some(Width::Wide) { Width::Narrow } else { Width::Wide };
         self.failed = Some(width);
         let socket = if width == Width::Narrow { &self.narrow } else { &self.wide };
-        // The duration of a write proves nothing on a busy host, so the first attempt asks the kernel whether it would block.
+        // The first attempt does not wait, so that `EAGAIN` shows a full buffer.
         match send(socket, datagram, SendFlags::DONTWAIT | SendFlags::NOSIGNAL) {
             Err(Errno::AGAIN) => {
                 self.is_blocked = true;

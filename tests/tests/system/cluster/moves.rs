@@ -70,16 +70,18 @@ async fn rebalance_leaves_stock_agents_and_a_drain_names_their_cost() {
 async fn rebalance_asks_a_silent_agent_again_before_it_gives_up() {
     let cluster = Cluster::start(PROGRAM, Settings::new().with_nodes(2)).await;
     cluster.at_newest_level().await;
-    let fleet = agents_on(&cluster, 0, "silent", 2, QUICK).await;
-    until_connected(&cluster, &[2, 0]).await;
+    let fleet = agents_on(&cluster, 0, "silent", 24, QUICK).await;
+    until_connected(&cluster, &[24, 0]).await;
     for agent in fleet.agents() {
         agent.set_faults(InjectedFaults { never_answers: true, ..InjectedFaults::default() });
     }
-    let before = fleet.stats().get(Count::Requests);
+    let before = Vec::from_iter(fleet.agents().iter().map(|agent| agent.stats().get(Count::Requests)));
 
     let (code, messages) = run(&cluster, &["rebalance"]).await;
     assert!(code == Some(0) && messages.contains("cannot move"), "{messages}");
-    until_counted(fleet.stats(), Count::Requests, before + 4).await;
+    for (agent, before) in fleet.agents().iter().zip(before) {
+        until_counted(agent.stats(), Count::Requests, before + 2).await;
+    }
     assert_eq!(fleet.stats().get(Count::ReconnectsReceived), 0);
 }
 

@@ -55,7 +55,7 @@ pub(crate) struct Rebalance {
     moving: HashMap<AgentId, (Epoch, Instant)>,
     /// Agents that this node has tried to move, with the time from which it may try again.
     tried: HashMap<AgentId, Instant>,
-    /// Candidates of the last group that did not reply to their first request. They are asked once more.
+    /// Agents without a usable reply to their first request.
     silent: HashSet<AgentId>,
     /// Start of the node that started last. Each start changes the distribution, so all agents may move again.
     last_start: Timestamp,
@@ -249,13 +249,12 @@ impl Rebalance {
         let (now, ids) = (Instant::now(), Vec::from_iter(candidates.iter().map(|(agent, _)| *agent)));
         let lists = server_list::ask(&self.manager, ids).await;
         let (mut leaving, mut staying) = (Vec::new(), 0);
-        let silent_before = std::mem::take(&mut self.silent);
         for (agent, epoch) in candidates {
-            // A short pause of this node or of the agent says nothing about the agent's servers.
-            if !lists.contains_key(&agent) && !silent_before.contains(&agent) {
-                self.silent.insert(agent);
+            // The next group asks the agent again, because the agent or this node may only have paused.
+            if !lists.contains_key(&agent) && self.silent.insert(agent) {
                 continue;
             }
+            self.silent.remove(&agent);
             let Some(list) = lists.get(&agent).filter(|list| self.may_move(agent, list, control)) else {
                 self.tried.insert(agent, now + REPEAT_DELAY);
                 staying += 1;
@@ -274,7 +273,7 @@ impl Rebalance {
             leaving.push(agent);
         }
         self.results.1 += staying;
-        self.spare_candidates = (2 * staying).min(MAX_SPARE_CANDIDATES);
+        self.spare_candidates = (2 * (staying + self.silent.len())).min(MAX_SPARE_CANDIDATES);
         self.next = now + Duration::from_secs(1) * u32::try_from(leaving.len()).unwrap_or(u32::MAX) / self.per_second();
         self.manager.send(Input::Reconnect(leaving)).await;
     }
@@ -320,6 +319,7 @@ impl Rebalance {
 
     /// Logs the result, and reports that the order of a client is done.
     async fn finish(&mut self, is_ordered: bool) {
+        self.silent.clear();
         let (moved, stayed) = std::mem::take(&mut self.results);
         if moved + stayed > 0 {
             tracing::info!(moved, stayed, "agents moved to other nodes");
