@@ -80,11 +80,13 @@ fn about_nodes(receiver: &WebhookReceiver) -> Vec<WebhookRequest> {
     receiver.requests().into_iter().filter(|request| is_about_node(&request.text("title"))).collect()
 }
 
-/// Checks that no node was reported as unhealthy, unless a node was overloaded.
+/// Checks that no node was reported as unhealthy, unless that node was overloaded.
 fn assert_no_false_warning(cluster: &Cluster, receiver: &WebhookReceiver) {
-    let warning = receiver.requests().into_iter().find(|request| request.text("title").ends_with(UNHEALTHY));
-    let was_overloaded = (0..3).any(|node| cluster.node(node).log().contains("is overloaded"));
-    assert!(warning.is_none() || was_overloaded, "{warning:?}");
+    for node in (0..3).map(|number| cluster.node(number)) {
+        let title = node.layout().name() + UNHEALTHY;
+        let warning = receiver.requests().into_iter().find(|request| request.text("title") == title);
+        assert!(warning.is_none() || node.log().contains("is overloaded"), "{warning:?}");
+    }
 }
 
 /// Returns the titles of the accepted messages about nodes, in the order of their arrival.

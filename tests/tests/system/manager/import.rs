@@ -312,7 +312,7 @@ async fn import_is_atomic_if_the_client_or_the_leader_fails() {
     let (leader, _) = cluster.leader().await;
     let node = (leader + 1) % cluster.size();
     let running = begin(&cluster, node).await;
-    cluster.kill_as_leader(leader).await;
+    assert_eq!(cluster.kill_leader().await, leader);
     let all = manager.identities.len() as u64 + 1;
     let mut output = std::pin::pin!(running.wait_with_output());
     let api = cluster.api(node).stale();
