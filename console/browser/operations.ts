@@ -89,7 +89,7 @@ async function operate(page: Page): Promise<void> {
     await search(page, "drain node-2", "Drain node-2");
     await page.key("Enter");
     await page.click("button", "Drain");
-    await page.sees("The drain has finished. No check speaks against stopping this host");
+    await page.sees("The drain has finished. No check has found a reason to keep this host running");
     await page.evaluate("scrollTo(0, 0)");
     await checkLook(page, "drained node");
     for (const button of ["Stop draining: node-2", "Stop draining"]) await page.click("button", button);

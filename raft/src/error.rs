@@ -158,7 +158,7 @@ pub enum StartError {
     #[error(
         "the data directory of node {node_id} was restored from an older copy, so it lacks votes and entries that the \
          cluster counts on: start a node with an empty data directory, a new id and name, and cluster.join = true, then \
-         run muster cluster replace --old {node_id} --new ID --peer-address HOST:PORT"
+         run muster cluster replace --old {node_id} --new ID --peer-address HOST:PORT --discard-events"
     )]
     RestoredDisk {
         /// The node.

@@ -32,7 +32,7 @@ export function isLost(member: ClusterMember): boolean {
 
 /** Returns whether a node is down, and may have events that it could not report. Its removal has to discard them explicitly. */
 export function mayHoldEvents(member: ClusterMember): boolean {
-    return Boolean(member.name) && !member.lease_until && !member.witness;
+    return Boolean(member.name) && (!member.lease_until || isLost(member)) && !member.witness;
 }
 
 export function memberName(member: ClusterMember): string {

@@ -31,7 +31,7 @@ export function DrainVerdict({ node, state }: { node: number; state: string }): 
         const verdict =
             isCritical ? ", but stopping this host would cause an outage."
             : isUncertain ? ", but not everything could be checked, so stopping this host may not be safe."
-            : isIncomplete ? ". No check speaks against stopping this host, but some checks were incomplete."
+            : isIncomplete ? ". No check has found a reason to keep this host running, but some checks were incomplete."
             : ". This host is safe to stop while the other nodes keep running.";
         return (
             <div role="status">

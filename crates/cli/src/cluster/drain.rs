@@ -78,7 +78,7 @@ fn verdict(name: &str, impact: Option<&HostImpact>) -> String {
             "but not everything could be checked, so stopping its host may not be safe"
         }
         false if !host.not_checked.is_empty() => {
-            "and no check speaks against stopping its host, but some were incomplete"
+            "and no check has found a reason to keep its host running, but some were incomplete"
         }
         false => "and its host is safe to stop while the other nodes keep running",
     };

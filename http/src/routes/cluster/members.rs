@@ -28,6 +28,7 @@ use crate::request::declared::{QueryOf, invalid};
 use crate::request::params::{NoParams, Params, PathParams};
 use crate::response::api_response::ApiResponse;
 use crate::response::problem::Problem;
+use crate::routes::relay::is_up;
 
 fn to_api(control: &Control, group: &Group) -> Members {
     let leader = Some(group.leader);
@@ -227,13 +228,19 @@ async fn lost_spool(app: &App, control: &Control, change: &MembersChange) -> Opt
         ));
     }
     let has_manager = facts.analysis.is_some() || facts.fault(InterfaceFault::EVENTS).is_some();
+    if !has_manager {
+        return None;
+    }
     // A crashed node keeps its lease for a while, so only a reply proves that the node runs.
-    (has_manager && settings_of(app, node).await.is_err()).then(|| {
-        format!(
-            "{name} is down, so its disk may have events that no manager has received: start the node and its manager \
-             first, or add --discard-events"
-        )
-    })
+    settings_of(app, node).await.err()?;
+    let (state, advice) = if is_up(node) {
+        ("does not respond", "try again")
+    } else {
+        ("is down", "start the node and its manager first")
+    };
+    Some(format!(
+        "{name} {state}, so its disk may have events that no manager has received: {advice}, or add --discard-events"
+    ))
 }
 
 #[cfg(test)]

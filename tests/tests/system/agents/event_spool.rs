@@ -287,7 +287,8 @@ async fn node_with_waiting_events_is_not_removed() {
     })
     .await;
     let text = String::from_utf8_lossy(&decision.bytes);
-    assert!(text.contains("node-1 is down, so its disk may have events"), "{text}");
+    assert!(text.contains("so its disk may have events"), "{text}");
+    until_refusal(&stage, "", "node-1 is down, so its disk may have events").await;
     until_refusal(&stage, "&discard_events=true", "the members have changed").await;
 }
 

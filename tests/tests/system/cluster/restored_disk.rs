@@ -42,7 +42,7 @@ async fn refuses_to_run(cluster: &mut Cluster, restored: usize) {
 }
 
 fn repair(restored: usize) -> String {
-    format!("muster cluster replace --old {} --new ID --peer-address HOST:PORT", restored + 1)
+    format!("muster cluster replace --old {} --new ID --peer-address HOST:PORT --discard-events", restored + 1)
 }
 
 /// Returns the output and the errors of `muster problems`.
