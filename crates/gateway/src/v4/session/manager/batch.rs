@@ -311,7 +311,9 @@ impl SessionManager {
                 local.opened_for = (connection, open.peer.clone());
                 local.opened_at = index;
                 local.group_files.opened(control.agents().get(agent).and_then(|agent| agent.info.merged_sum.clone()));
-                if let Some(live) = local.connection.as_mut().filter(|live| live.id == connection) {
+                // After a further startup, the connection belongs to the next session, and must outlast this one.
+                let is_repeated = self.queue.waiting_open(agent).is_some_and(|next| next.resume.is_none());
+                if let Some(live) = local.connection.as_mut().filter(|live| live.id == connection && !is_repeated) {
                     live.epoch = Some(epoch);
                     live.uncommitted_info = None;
                     live.state_requested_at = None;

@@ -198,8 +198,13 @@ impl Scenario {
 
     fn connect_with(&mut self, agent: AgentId, began: FirstMessage) -> Arc<Recorder> {
         self.next_connection += 1;
-        let (connection, sink) = (ConnectionId(self.next_connection), Arc::new(Recorder::default()));
-        self.connections.insert(agent, (connection, sink.clone()));
+        self.connections.insert(agent, (ConnectionId(self.next_connection), Arc::default()));
+        self.begin_session(agent, began)
+    }
+
+    /// Begins a session on the agent's current connection.
+    fn begin_session(&mut self, agent: AgentId, began: FirstMessage) -> Arc<Recorder> {
+        let (connection, sink) = self.connections[&agent].clone();
         self.manager.input(Input::Connected(Connected {
             agent,
             connection,

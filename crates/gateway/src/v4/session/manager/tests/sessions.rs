@@ -27,6 +27,25 @@ fn first_message_of_a_session_is_proposed_at_once() {
 }
 
 #[test]
+fn repeated_startup_keeps_its_connection() {
+    for events_first in [false, true] {
+        let mut scenario = Scenario::new();
+        let agent = scenario.enroll();
+        let sink = scenario.connect(agent);
+        let first = scenario.take(UpdateKind::Open).unwrap();
+        let startup = FirstMessage::Startup { version: None, at: scenario.control.index(), counter: None };
+        scenario.begin_session(agent, startup);
+        scenario.commit(first, events_first);
+        let second = scenario.take(UpdateKind::Open).unwrap();
+        scenario.commit(second, events_first);
+        assert!(!is_closed(&sink), "events first: {events_first}");
+
+        scenario.open_elsewhere(agent);
+        assert!(is_closed(&sink), "the connection belongs to the second session");
+    }
+}
+
+#[test]
 fn keepalives_wait_for_the_interval_but_changes_do_not() {
     let mut scenario = Scenario::new();
     let (agent, _) = scenario.connected();
