@@ -1,10 +1,10 @@
 //! The chained records, and the rules for their removal.
 //!
-//! A record is removed for its age, or by a later record of the same share. Therefore the requests of one user never
-//! remove the records of another one. Active responses may also borrow all free space, which they return when any record
-//! needs it. The numbers of removed records stay, so that a check can distinguish them from records that somebody deleted.
+//! A record is removed for its age, or because the audit log is full. Each user has a share for each kind of record, from
+//! which no other user can remove anything. A share may also borrow all free space, which it returns when any record needs
+//! it. The numbers of removed records stay, so that a check can distinguish them from records that somebody deleted.
 
-use imbl::{OrdMap, Vector};
+use imbl::{OrdMap, OrdSet, Vector};
 use minicbor::{Decode, Encode};
 
 use crate::audit::{
@@ -26,6 +26,9 @@ const MIN_FREED: u64 = 16 << 10;
 
 /// Smallest share that replaces its own records while the audit log is full. Smaller ones use the reserve.
 const MIN_SHARE: u64 = 256 << 10;
+
+/// Size up to which a share has borrowed nothing, even in the smallest audit log.
+const NEVER_BORROWED: u64 = 128 << 10;
 
 /// Largest number of records that one entry removes for their age, so that it does not delay others.
 const EXPIRY_BATCH: usize = 1_000;
@@ -59,6 +62,8 @@ pub struct AuditChain {
     pub(super) removed: OrdMap<u64, u64>,
     /// Derived from the records, like `bytes`.
     shares: OrdMap<ShareKey, Share>,
+    /// The shares above [`NEVER_BORROWED`], so that a full audit log does not search the shares of all users.
+    large: OrdSet<ShareKey>,
     bytes: u64,
 }
 
@@ -112,14 +117,14 @@ impl AuditChain {
         self.head.retention = retention;
     }
 
-    /// Adds a record. If its share is full, the oldest records of the share are removed, and a notice says so.
+    /// Adds a record. If that removes older ones, a notice says so.
     pub(crate) fn append(&mut self, report: AuditReport, index: LogIndex, now: Timestamp, level: FeatureLevel) {
         let needed = bytes_of(&report.user, &report.target, &report.facts);
         let lends = level >= FeatureLevel::V0_8;
         if lends {
             self.reclaim(needed, index, now, level);
         }
-        let (key, limit, freed) = self.share_for(&report, lends && report.kind == AuditKind::Response);
+        let (key, limit, freed) = self.share_for(&report, lends);
         if self.share_bytes(&key) + needed > limit
             && let Some(notice) = self.shrink(&key, limit.saturating_sub(needed + freed))
         {
@@ -128,19 +133,19 @@ impl AuditChain {
         self.link(report, key, index, now, level);
     }
 
-    /// Removes the oldest active responses beyond their share, if a record of this size would fill the audit log.
+    /// Takes space back from the share that has borrowed most, if a record of this size would fill the audit log.
     fn reclaim(&mut self, needed: u64, index: LogIndex, now: Timestamp, level: FeatureLevel) {
         let size = self.head.retention.bytes();
-        if self.bytes + needed < size - size / 8 {
+        let Some(missing) = (self.bytes + needed).checked_sub(size - size / 8) else { return };
+        let borrowed = |key: &ShareKey| self.share_bytes(key).saturating_sub(size / divisor(key.kind));
+        // The notice goes to the same share, and must not make it a borrower again.
+        let Some(key) =
+            self.large.iter().filter(|key| borrowed(key) > MIN_FREED).max_by_key(|key| borrowed(key)).cloned()
+        else {
             return;
-        }
-        let limit = size / divisor(AuditKind::Response);
-        let borrower = self.shares.range(ShareKey { kind: AuditKind::Response, owner: None }..);
-        let borrower =
-            borrower.filter(|(key, _)| key.kind == AuditKind::Response).find(|(_, share)| share.bytes > limit);
-        if let Some((key, used)) = borrower.map(|(key, share)| (key.clone(), share.bytes))
-            && let Some(notice) = self.shrink(&key, used.saturating_sub(needed + MIN_FREED.max(limit / 16)))
-        {
+        };
+        let freed = borrowed(&key).min(missing + MIN_FREED.max(size / divisor(key.kind) / 16));
+        if let Some(notice) = self.shrink(&key, self.share_bytes(&key) - freed) {
             self.link(notice, key, index, now, level);
         }
     }
@@ -201,6 +206,9 @@ impl AuditChain {
         let record = self.records.remove(&sequence)?;
         let bytes = bytes_of(&record.user, &record.target, record.facts()?);
         (share.bytes, self.bytes) = (share.bytes - bytes, self.bytes - bytes);
+        if share.bytes <= NEVER_BORROWED && share.bytes + bytes > NEVER_BORROWED {
+            self.large.remove(key);
+        }
         if share.sequences.is_empty() {
             self.shares.remove(key);
         }
@@ -234,6 +242,9 @@ impl AuditChain {
         let share = self.shares.entry(details.share.clone()).or_default();
         share.sequences.push_back(details.sequence);
         (share.bytes, self.bytes) = (share.bytes + bytes, self.bytes + bytes);
+        if share.bytes > NEVER_BORROWED && share.bytes - bytes <= NEVER_BORROWED {
+            self.large.insert(details.share.clone());
+        }
         self.records.insert(details.sequence, record.clone());
     }
 }
@@ -293,6 +304,42 @@ mod tests {
             append(&mut chain, level, RESPONSE, 9_000);
             assert_eq!(chain.head.removed_early > 0, loses_records);
         }
+    }
+
+    #[test]
+    fn no_record_goes_before_the_audit_log_is_full() {
+        for kind in [AuditKind::Change, AuditKind::Read, AuditKind::Login, AuditKind::Attempt, AuditKind::FailedLogin] {
+            let mut chain = AuditChain::default();
+            chain.set_retention(AuditRetention { days: 90, mebibytes: 8 });
+            append(&mut chain, FeatureLevel::NEWEST, (kind, "script"), 13_000);
+            assert!(chain.bytes > 6 << 20 && chain.head.removed_early == 0, "{kind:?}");
+        }
+    }
+
+    #[test]
+    fn full_audit_log_takes_back_only_borrowed_space() {
+        let mut chain = AuditChain::default();
+        chain.set_retention(AuditRetention { days: 90, mebibytes: 8 });
+        let users = ["first", "second", "third"];
+        append(&mut chain, FeatureLevel::NEWEST, (AuditKind::Change, "quiet"), 100);
+        users.iter().for_each(|user| append(&mut chain, FeatureLevel::NEWEST, (AuditKind::Change, user), 15_000));
+        let records = |user: &str| chain.iter().filter(|record| record.user.as_str() == user).count();
+        assert_eq!(records("quiet"), 100);
+        assert!(users.iter().all(|user| records(user) > 3_900) && chain.bytes <= 7 << 20, "{:?}", users.map(records));
+    }
+
+    #[test]
+    fn former_borrower_keeps_its_share() {
+        let mut chain = AuditChain::default();
+        chain.set_retention(AuditRetention { days: 90, mebibytes: 8 });
+        append(&mut chain, FeatureLevel::NEWEST, (AuditKind::Change, "busy"), 5_000);
+        for user in ["first", "second", "third"] {
+            append(&mut chain, FeatureLevel::NEWEST, (AuditKind::Change, user), 3_500);
+        }
+        let records = |chain: &AuditChain| chain.iter().filter(|record| record.user.as_str() == "busy").count();
+        let before = records(&chain);
+        append(&mut chain, FeatureLevel::NEWEST, (AuditKind::FailedLogin, "guesser"), 5_000);
+        assert!(before > 3_800 && records(&chain) == before, "{before}, then {}", records(&chain));
     }
 
     #[test]
