@@ -48,6 +48,11 @@ impl DiskConfig {
         self.size.unwrap_or(u64::MAX)
     }
 
+    /// Returns the most bytes of one write, if `backlog` bytes can wait in memory.
+    pub(crate) fn part_size(&self, backlog: u64) -> u64 {
+        self.segment_size().min(backlog / 4)
+    }
+
     /// Returns the size at which the next file starts. A file is read and rewritten as a whole, and the reader holds one
     /// of each lane.
     pub(crate) fn segment_size(&self) -> u64 {

@@ -17,6 +17,7 @@ use crate::record::Record;
 use crate::recovery::Recovery;
 use crate::segments::{Name, Segments};
 use crate::shared::{NO_PANIC, Shared};
+use crate::spare_files::SpareFiles;
 
 /// Interval of the thread. If a record stays in memory for one whole interval, all records go to a file. So a record waits
 /// for at most two of them, and a receiver that keeps up causes no write.
@@ -37,6 +38,7 @@ pub(crate) struct DiskWriter {
     recovery: Option<Recovery>,
     checkpoint: Option<Checkpoint>,
     capacity: Capacity,
+    spares: Option<SpareFiles>,
     eviction: Option<Eviction>,
     /// Error of the last write.
     error: Option<String>,
@@ -48,12 +50,14 @@ impl DiskWriter {
         let error = shared.segments().and_then(|segments| segments.prepare().err()).map(|error| error.to_string());
         let directory = shared.config.disk.as_ref().map(|disk| disk.directory.clone());
         let checkpoint = directory.map(Checkpoint::new);
+        let spares = shared.config.disk.as_ref().map(|disk| SpareFiles::new(disk, shared.config.backlog as u64));
         let mut writer = Self {
             shared,
             metrics,
             recovery: Some(recovery),
             checkpoint,
             capacity: Capacity::default(),
+            spares,
             eviction: None,
             error,
         };
@@ -61,6 +65,7 @@ impl DiskWriter {
         while let Some(bytes) = writer.recover().filter(|bytes| read + bytes <= writer.shared.config.backlog as u64) {
             read += bytes;
         }
+        writer.provide_spares();
         if let Some(segments) = Arc::clone(&writer.shared).segments() {
             writer.check_disk(&segments);
         }
@@ -82,6 +87,7 @@ impl DiskWriter {
             drop(queue);
             self.recover();
             self.clean_up();
+            self.provide_spares();
             self.evict();
             if must_write {
                 let is_written = self.write();
@@ -169,6 +175,12 @@ impl DiskWriter {
         self.check_disk(&segments);
     }
 
+    fn provide_spares(&mut self) {
+        if let Some(spares) = &mut self.spares {
+            spares.provide(|| self.shared.segments()?.free_bytes().ok());
+        }
+    }
+
     /// Sets the capacity and the fault for the present state of the disk. Returns whether there is space for a file.
     fn check_disk(&mut self, segments: &Segments) -> bool {
         let (config, used) = (&segments.config, segments.bytes());
@@ -222,16 +234,22 @@ impl DiskWriter {
             let Some(first) = queue.lanes[lane].memory.front().filter(|record| record.number < end) else {
                 return true;
             };
-            if !has_space || first.size() > space {
+            let spares = self.spares.as_mut().filter(|spares| queue.is_closed && !spares.is_empty());
+            if (!has_space && spares.is_none()) || first.size() > space {
                 return false;
             }
-            let most = space.min(segments.config.segment_size()).min(queue.backlog() / 4);
+            let most = space.min(segments.config.part_size(queue.backlog()));
             let records: Vec<Record> =
                 queue.lanes[lane].oldest_in_memory(most).take_while(|record| record.number < end).collect();
             let last = records.last().map_or(0, |record| record.number);
             queue.lanes[lane].writing = last;
             drop(queue);
-            self.error = segments.append(&records).err().map(|error| error.to_string());
+            let appended = if has_space { segments.append(&records) } else { Err(io::ErrorKind::StorageFull.into()) };
+            let written = match (appended, spares) {
+                (Err(_), Some(spares)) => segments.append_to_spare(&records, spares),
+                (appended, _) => appended,
+            };
+            self.error = written.err().map(|error| error.to_string());
             let mut queue = shared.queue();
             queue.lanes[lane].writing = 0;
             if self.error.is_some() {
@@ -313,6 +331,7 @@ impl DiskWriter {
                 break;
             }
         }
+        self.spares = None;
         let lost = self.shared.queue().abandon_memory();
         self.store_balance(Some(lost));
         self.sync();

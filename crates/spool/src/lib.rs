@@ -28,6 +28,7 @@ mod recovery;
 mod segments;
 mod shared;
 mod shares;
+mod spare_files;
 mod spool;
 
 pub use agent_shares::{AgentShare, AgentShares, ShareExceeded};

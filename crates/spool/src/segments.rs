@@ -14,6 +14,7 @@ use rustix::io::Errno;
 use crate::config::DiskConfig;
 use crate::lane::{self, LANES};
 use crate::record::{self, Decoded, Record};
+use crate::spare_files::SpareFiles;
 
 /// Name of a file that is not complete yet.
 const TEMPORARY: &str = "temporary";
@@ -224,6 +225,14 @@ impl Segments {
         self.write(name, &mut file, records)?;
         self.open[name.lane] = Some((name, file));
         Ok(())
+    }
+
+    /// Like [`Segments::append`], but needs no free disk space.
+    pub(crate) fn append_to_spare(&mut self, records: &[Record], spares: &mut SpareFiles) -> io::Result<()> {
+        let Some(first) = records.first() else { return Ok(()) };
+        let name = Name::new(first.lane(), first.number);
+        self.open[name.lane] = None;
+        self.write(name, &mut spares.take(&self.path(name))?, records)
     }
 
     /// Writes records of one lane that come before all its waiting ones.

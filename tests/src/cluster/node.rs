@@ -222,7 +222,11 @@ impl Node {
         self.signal("CONT").await;
     }
 
-    async fn signal(&self, name: &str) {
+    /// Sends a signal, such as `TERM`, and does not wait for its effect.
+    ///
+    /// # Panics
+    /// If the node does not run.
+    pub async fn signal(&self, name: &str) {
         let command = format!("kill -{name} {}", self.pid());
         let status = Command::new("sh").args(["-c", &command]).status().await.expect("the shell starts");
         assert!(status.success(), "{command}: {status}");

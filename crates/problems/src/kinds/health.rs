@@ -19,7 +19,7 @@ pub(super) const KINDS: &[Kind] = &[
         advice: Advice {
             action: "Free up space",
             steps: &[step(
-                "Free up space on the file system that holds the manager's alerts. Do not restart the node first, because the queued events may exist only in memory.",
+                "Free up space on the file system that holds the manager's alerts. Do not restart the node first, because it cannot start on a full disk.",
                 "sudo df -h /var/ossec/logs/alerts",
             )],
             page: None,

@@ -259,6 +259,26 @@ async fn spooled_events_survive_a_power_cut() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs root and mkfs.ext4"]
+async fn stop_keeps_events_although_another_program_has_filled_the_disk() {
+    let disk = LoopDisk(tempfile::tempdir().unwrap());
+    assert!(disk.run("truncate -s 1G image; mkfs.ext4 -q -J size=16 image; mkdir disk; mount -o loop image disk"));
+    let mut stage = Stage::start(Settings::new().with_data_in(disk.path())).await;
+    let agent = stage.agent("first").await;
+    assert!(disk.run("fallocate -l $(($(df -B1 --output=avail disk | tail -1) - 48 * 1024 * 1024)) disk/filler"));
+    stage.send(&agent, 0..400, 30_000).await;
+    drop(agent);
+    // Root also takes the blocks that ext4 keeps for root. The node may stop by itself, because its log needs space too.
+    assert!(!disk.run("cat /dev/zero >>disk/filler 2>/dev/null"));
+    stage.cluster.node(0).signal("TERM").await;
+    stage.cluster.node_mut(0).ended(DEADLINE).await;
+
+    assert!(disk.run("rm disk/filler; sync -f disk"));
+    stage.restart().await;
+    assert_eq!(numbers_until(&stage.start_daemon(), 399).await, Vec::from_iter(0..400));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn node_with_waiting_events_is_not_removed() {
     let mut stage = Stage { cluster: Cluster::start(PROGRAM, Settings::new().with("events.socket", "queue")).await };
     stage.cluster.at_newest_level().await;
