@@ -55,6 +55,8 @@ pub(crate) struct Rebalance {
     moving: HashMap<AgentId, (Epoch, Instant)>,
     /// Agents that this node has tried to move, with the time from which it may try again.
     tried: HashMap<AgentId, Instant>,
+    /// Start of the rebalance that a client has ordered. It tries each agent once, so that it ends however long a pass takes.
+    ordered_since: Option<Instant>,
     /// Agents without a usable reply to their first request.
     silent: HashSet<AgentId>,
     /// Start of the node that started last. Each start changes the distribution, so all agents may move again.
@@ -90,6 +92,7 @@ impl Rebalance {
             config,
             moving: HashMap::new(),
             tried: HashMap::new(),
+            ordered_since: None,
             silent: HashSet::new(),
             last_start: Timestamp::default(),
             failover: None,
@@ -121,6 +124,7 @@ impl Rebalance {
         self.check_analysis(control);
         let connected = control.agents().session_count(here);
         let ordered = control.node(here).and_then(|node| node.keeps);
+        self.ordered_since = ordered.map(|_| self.ordered_since.unwrap_or_else(Instant::now));
         // Agents choose their next node, so they could reach one that raises no alerts.
         let may_rebalance = self.config.rebalance && !control.nodes().any(|node| self.is_worse(node));
         let keeps = match ordered {
@@ -226,7 +230,7 @@ impl Rebalance {
         if std::mem::replace(&mut self.last_start, last_start) != last_start {
             self.tried.clear();
         }
-        let checked_at = Instant::now();
+        let checked_at = self.ordered_since.filter(|_| self.failover.is_none()).unwrap_or_else(Instant::now);
         self.tried.retain(|_, again_at| checked_at < *again_at);
         let now = self.replica.now();
         // A node that rebalances by itself would send the agents away again.
