@@ -30,7 +30,9 @@ use std::sync::{Arc, LazyLock};
 use imbl::OrdMap;
 use minicbor::{Decode, Encode};
 
-use crate::base::{Action, Millis, PolicyId, Refusal, RoleId, RuleId, Shared, Timestamp, UserId, UserName, levels};
+use crate::base::{
+    Action, LogIndex, Millis, PolicyId, Refusal, RoleId, RuleId, Shared, Timestamp, UserId, UserName, levels,
+};
 
 pub use api_key::{ApiKey, ApiKeyChange, ApiKeyHash, ApiKeyId, ApiKeyLabel, NewApiKey, NotAnApiKeyId};
 pub use author::Author;
@@ -133,6 +135,19 @@ pub struct SecurityHead {
     /// [`FeatureLevel::V0_8`](crate::FeatureLevel::V0_8) have `None`.
     #[n(11)]
     pub(crate) enforces_manager_denials: Option<bool>,
+    /// The log that has made these users. Clusters below [`FeatureLevel::V0_8`](crate::FeatureLevel::V0_8) have `None`.
+    #[n(12)]
+    pub(crate) log_mark: Option<LogMark>,
+}
+
+/// The entry that has raised a log to [`FeatureLevel::V0_8`](crate::FeatureLevel::V0_8). It distinguishes this log, and those
+/// that restores have started from it, from the log of a cluster which has started empty with the same id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+pub(crate) struct LogMark {
+    #[n(0)]
+    pub(crate) index: LogIndex,
+    #[n(1)]
+    pub(crate) at: Timestamp,
 }
 
 impl Default for SecurityHead {
@@ -149,6 +164,7 @@ impl Default for SecurityHead {
             removed_until: None,
             strict_permissions: None,
             enforces_manager_denials: None,
+            log_mark: None,
         }
     }
 }

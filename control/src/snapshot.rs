@@ -1,5 +1,6 @@
 //! The state as a sequence of records, for snapshots and for comparisons between replicas.
 
+mod access;
 mod record_decoder;
 mod rewind;
 mod timed_part;

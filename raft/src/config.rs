@@ -40,8 +40,25 @@ pub struct ReplicaConfig {
     pub resolves_only_running_nodes: bool,
     /// Certificates for connections between peers.
     pub tls: PeerTls,
+    /// Nodes that a restore has replaced by this one. This node notifies the other nodes of their clusters.
+    pub predecessors: Vec<Predecessor>,
     /// Times and sizes. [`Tuning::default`] is made for a LAN.
     pub tuning: Tuning,
+}
+
+/// A node that ran on this host before a restore.
+#[derive(Clone)]
+pub struct Predecessor {
+    /// Id of its cluster.
+    pub cluster: ClusterId,
+    /// Its certificate and private key.
+    pub pem: String,
+}
+
+impl fmt::Debug for Predecessor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Predecessor").field("cluster", &self.cluster).finish_non_exhaustive()
+    }
 }
 
 /// One member of the new cluster.

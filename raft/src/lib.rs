@@ -38,7 +38,7 @@ mod types;
 pub use backup::{RestoreError, Salvaged, SavedState, check_restore, cluster_of, restore};
 pub use blocking::{keep_spare_thread, runtime_builder};
 pub use clock::MAX_CLOCK_SKEW;
-pub use config::{ClusterId, MemberConfig, NotAClusterId, PeerTls, ReplicaConfig, Tuning};
+pub use config::{ClusterId, MemberConfig, NotAClusterId, PeerTls, Predecessor, ReplicaConfig, Tuning};
 pub use counters::{Counter, Counters, Durations};
 pub use error::{Fatal, NotApplied, ProposeError, ReadError, StartError};
 pub use membership::{Group, HealthPeriod, MembersChange, MembersError};

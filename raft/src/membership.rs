@@ -185,7 +185,7 @@ impl Membership {
             return self.group().map_or(MembershipReply::NotLeader, MembershipReply::Done);
         };
         // The sender repeats the request. To wait here would hold the lock that the raise needs.
-        if !is_live(&self.applied_state.view().control) {
+        if !is_live(&self.applied_state.view().control) || self.peers.replaced().include_a_member(&self.monitor) {
             return MembershipReply::NotLeader;
         }
         let busy = || MembershipReply::Refused(MembersError::Busy);

@@ -9,6 +9,7 @@ mod network;
 mod pace;
 pub(crate) mod pre_vote_order;
 mod probe;
+pub(crate) mod replacement;
 pub(crate) mod request_metadata;
 mod request_stream;
 pub(crate) mod restore_guard;

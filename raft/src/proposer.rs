@@ -234,7 +234,7 @@ impl Proposer {
         }
     }
 
-    /// Makes one attempt with the known leader. A cluster below the floor counts as one without a leader.
+    /// Makes one attempt with the known leader. A cluster below the floor, or a replaced one, counts as one without a leader.
     async fn attempt(
         &self,
         leading: LeaderInfo,
@@ -243,7 +243,7 @@ impl Proposer {
         priority: WritePriority,
         deadline: Instant,
     ) -> ProposalReply {
-        let leader = leading.leader.filter(|_| is_live(&self.applied_state.view().control));
+        let leader = leading.leader.filter(|_| is_live(&self.applied_state.view().control) && !self.is_replaced());
         match leader {
             Some(leader) if leader == self.monitor.me() => self.lead(id, change, priority, deadline).await,
             Some(leader) if self.monitor.has_heard_from(leader, self.limits.contact) => {
@@ -268,7 +268,7 @@ impl Proposer {
             return ProposalReply::Refused(NotApplied::TooLarge);
         }
         // openraft refuses the change too. But if the deadline came before its reply, the outcome would be unknown.
-        if self.leadership.has_lost_quorum_for(self.limits.contact) {
+        if self.leadership.has_lost_quorum_for(self.limits.contact) || self.is_replaced() {
             return ProposalReply::NotLeader;
         }
         if self.disk.is_exhausted() || (self.disk.is_full() && priority == WritePriority::Ordinary) {
@@ -308,6 +308,10 @@ impl Proposer {
             Ok(Some(Err(ClientWriteError::ForwardToLeader(_)))) => ProposalReply::NotLeader,
             Ok(Some(Err(_)) | None) | Err(_) => ProposalReply::Unknown,
         }
+    }
+
+    fn is_replaced(&self) -> bool {
+        self.peers.replaced().include_a_member(&self.monitor)
     }
 
     /// Checks whether a timer is due that passes over many agents at once: the end of a lease, or the retention check.

@@ -207,6 +207,13 @@ impl Replica {
     pub fn read_by(&self, deadline: Instant) -> BoxFuture<'_, Result<View, ReadError>> {
         // The box hides the components from the caller's future: see `Opaque`.
         Box::pin(async move {
+            let ReplicaParts { self_check, monitor, stopping, .. } = &self.0.parts;
+            // The new cluster has later changes. Callers repeat a failed read, so it takes as long as without a quorum.
+            if self_check.readiness.replaced.include_a_member(monitor) {
+                return Err(timeout_at(deadline, stopping.cancelled())
+                    .await
+                    .map_or(ReadError::NoQuorum, |()| ReadError::Stopped));
+            }
             let index = self.0.parts.reads.index(deadline).await?;
             let view = self.view_at(index, deadline).await?;
             self.0.parts.counters.reads_answered.increment();

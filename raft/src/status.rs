@@ -17,7 +17,8 @@ pub struct Status {
     pub generation: Generation,
     /// Role in the Raft group.
     pub role: Role,
-    /// The leader, if this node is in contact with it. With [`NotReady::OldFeatureLevel`], it is `None`: the node can
+    /// The leader, if this node is in contact with it. With [`NotReady::OldFeatureLevel`] or
+    /// [`NotReady::Replaced`], it is `None`: the node can
     /// propose nothing, so all its parts must act as they do without a leader.
     pub leader: Option<NodeId>,
     /// Current term.
@@ -147,6 +148,9 @@ pub enum NotReady {
     /// The state of this node is below [`FeatureLevel::OLDEST_LIVE`](muster_control::FeatureLevel::OLDEST_LIVE).
     #[error("feature level too old")]
     OldFeatureLevel,
+    /// The host of a member has restored a backup, so changes of this cluster would be lost.
+    #[error("a restore has replaced this cluster")]
+    Replaced,
     /// The node has just started, and the cluster is about to replace the signing key. This ends all tokens.
     #[error("replacing the signing key")]
     SigningKey,
@@ -157,13 +161,14 @@ pub enum NotReady {
 
 impl NotReady {
     /// All reasons.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::NoLeader,
         Self::ReadsFail,
         Self::CatchingUp,
         Self::DiskFull,
         Self::LogStalled,
         Self::OldFeatureLevel,
+        Self::Replaced,
         Self::SigningKey,
         Self::Stopped,
     ];
@@ -177,6 +182,7 @@ impl NotReady {
             Self::DiskFull => "disk_full",
             Self::LogStalled => "log_stalled",
             Self::OldFeatureLevel => "old_feature_level",
+            Self::Replaced => "replaced",
             Self::SigningKey => "signing_key",
             Self::Stopped => "stopped",
         }

@@ -72,8 +72,8 @@ impl FeatureLevel {
     /// New leases delay the timeout of a 5.x agent by only 2 minutes. The audit log records the ends of all commands.
     /// Labels of an agent can have 2 KiB, and nodes report backups that lack a key, or whose key is on the node.
     /// The cluster records whether enrollment needs a password. No agent joins a group with secrets on its own word. The
-    /// audit log records replaced agents, and lends its free space to active responses. Denials of `manager:` actions apply.
-    /// A command counts the selected agents that it skips.
+    /// audit log records replaced agents, and lends its free space to all shares. Denials of `manager:` actions apply.
+    /// A command counts the selected agents that it skips. The state records the entry that has raised it to this level.
     pub const V0_8: Self = Self(12);
     /// Newest level that this program supports.
     pub const NEWEST: Self = Self::V0_8;

@@ -75,7 +75,7 @@ impl Control {
         if had_earlier_version && level >= FeatureLevel::SECURITY_HARDENING {
             self.expose_signing_key(context.index);
         }
-        self.security.raise_level(self.level, level);
+        self.security.raise_level(self.level, level, context);
         let begins_withholding = self.level < FeatureLevel::V0_4 && level >= FeatureLevel::V0_4;
         if level >= FeatureLevel::V0_8 {
             self.keep_enrollment_access();

@@ -68,6 +68,8 @@ causes! {
     CatchingUp = "catching_up",
     /// The feature level of the cluster is too old for this version.
     OldFeatureLevel = "old_feature_level",
+    /// A restore on the host of a member has replaced the cluster.
+    Replaced = "replaced",
     /// The cluster is about to replace the signing key.
     SigningKey = "signing_key",
     /// The node has stopped, or is stopping.

@@ -136,7 +136,7 @@ pub struct LocalStatus {
     /// Reasons why it is not ready.
     pub not_ready: Vec<String>,
     /// The same as keywords: `no_leader`, `reads_fail`, `catching_up`, `disk_full`, `log_stalled`, `old_feature_level`,
-    /// `signing_key` or `stopped`.
+    /// `replaced`, `signing_key` or `stopped`.
     pub not_ready_reasons: Vec<String>,
 }
 

@@ -3,6 +3,7 @@
 //! One task writes them, and another one reports their state to the cluster. So a disk that does not respond cannot
 //! hide that a backup is late.
 
+mod access_copy;
 mod directory;
 pub(crate) mod generated_key;
 mod metrics;
@@ -16,6 +17,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use crate::config::Config;
+pub(crate) use access_copy::AccessCopy;
 use directory::BackupDirectory;
 pub(crate) use metrics::BackupMetrics;
 use schedule::Schedule;

@@ -7,6 +7,7 @@
 
 mod data_dir;
 mod enrollment;
+mod later_access;
 mod manager_agents;
 mod report;
 mod saved_state;
@@ -97,9 +98,10 @@ impl Backup {
     /// Fails without a change if a node runs, the cluster id is not new, or the new state cannot be written.
     pub(crate) async fn restore(mut self, first: &Config, others: &[PathBuf]) -> Result<Report, Failure> {
         let (directory, seed) = (&first.node.data_dir, self.options.seed.clone());
-        others.iter().chain([directory]).try_for_each(|directory| require_stopped(directory))?;
-        let mut report = Report::new(&self, &first.cluster.id, first.manager.is_some());
-        let notes = seed.prepare(&mut self.saved, first.manager.as_ref());
+        let data_dirs = Vec::from_iter(others.iter().chain([directory]).cloned());
+        data_dirs.iter().try_for_each(|directory| require_stopped(directory))?;
+        let mut report = Report::new(&self, &first.cluster.id, self.todo(&data_dirs, first.manager.is_some()));
+        let notes = seed.prepare(&mut self.saved, &data_dirs, first.manager.as_ref());
         report.todo.extend(keep_enrollment_closed(&mut self.saved, first));
         // A snapshot from a data directory names no cluster.
         self.saved.cluster.get_or_insert_default();

@@ -25,6 +25,7 @@ use tonic::transport::{Channel, Endpoint};
 
 use super::MESSAGE_BYTES_MAX;
 use super::pace::Pace;
+use super::replacement::ReplacedPeers;
 use super::request_metadata::MetadataInterceptor;
 use super::request_stream::RequestStream;
 use super::restore_guard::RestoreGuard;
@@ -130,6 +131,7 @@ pub(crate) struct Peers {
     me: (NodeId, StoreId),
     counters: Arc<Counters>,
     guard: RestoreGuard,
+    replaced: ReplacedPeers,
     clients: Mutex<HashMap<NodeId, Known>>,
     paces: Mutex<HashMap<NodeId, Arc<Pace>>>,
     /// Runtime that runs the connections.
@@ -146,7 +148,8 @@ impl Peers {
         counters: Arc<Counters>,
     ) -> Self {
         let (guard, runtime) = (RestoreGuard::new(me, positions), Handle::current());
-        Self { tls, cluster, me, counters, guard, clients: Mutex::default(), paces: Mutex::default(), runtime }
+        let (replaced, clients, paces) = Default::default();
+        Self { tls, cluster, me, counters, guard, replaced, clients, paces, runtime }
     }
 
     pub(crate) fn me(&self) -> NodeId {
@@ -165,6 +168,11 @@ impl Peers {
     /// Returns the check that votes, heartbeats and entries have to pass.
     pub(crate) fn guard(&self) -> &RestoreGuard {
         &self.guard
+    }
+
+    /// Returns the peers whose hosts have restored a backup.
+    pub(crate) fn replaced(&self) -> &ReplacedPeers {
+        &self.replaced
     }
 
     /// Returns the connections to a member.
@@ -219,6 +227,7 @@ impl Peers {
                 address: address.to_owned(),
                 node,
                 tls: self.tls.clone(),
+                replaced: self.replaced.clone(),
                 counters: Arc::clone(&self.counters),
             };
             let channel = Endpoint::from_static("http://peer")
@@ -274,6 +283,7 @@ struct Connector {
     address: String,
     node: NodeId,
     tls: ClientTls,
+    replaced: ReplacedPeers,
     counters: Arc<Counters>,
 }
 
@@ -301,6 +311,10 @@ impl Connector {
         let name = ServerName::try_from("peer").expect("the name is valid; the verifier checks the node id instead");
         let connector = TlsConnector::from(self.tls.towards(self.node).map_err(io::Error::other)?);
         let tls = connector.connect(name, tcp).await?;
+        if self.tls.is_replaced(tls.get_ref().1) {
+            self.replaced.add(self.node);
+            return Err(io::Error::other("its host has restored a backup, and runs a new cluster"));
+        }
         self.counters.peer_connections.increment();
         Ok(TokioIo::new(tls))
     }

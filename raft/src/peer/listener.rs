@@ -10,11 +10,12 @@ use std::time::Duration;
 use futures_util::Stream;
 use muster_control::NodeId;
 use muster_net::LogThrottle;
+use rustls::server::Acceptor;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
-use tokio_rustls::TlsAcceptor;
+use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::server::TlsStream;
 use tokio_stream::wrappers::ReceiverStream;
 use tokio_util::task::TaskTracker;
@@ -23,6 +24,7 @@ use tonic::transport::server::Connected;
 use super::certificate::node_in;
 use super::handshake_limit::Handshakes;
 use super::probe::SERVER_NAME as PROBE;
+use super::replacement::Predecessors;
 use super::tls::ServerTls;
 use crate::config::{ClusterId, PeerTls};
 use crate::counters::Counters;
@@ -49,7 +51,7 @@ pub(crate) struct PeerStream {
 /// dropped.
 pub(crate) fn incoming(
     listener: TcpListener,
-    tls: ServerTls,
+    (tls, predecessors): (ServerTls, Predecessors),
     cluster: ClusterId,
     monitor: RaftMonitor,
     counters: Arc<Counters>,
@@ -57,7 +59,7 @@ pub(crate) fn incoming(
 ) -> impl Stream<Item = io::Result<PeerStream>> + use<> {
     let (accepted, stream) = mpsc::channel(HANDSHAKES_MAX);
     let mut handshakes = Handshakes::new(HANDSHAKES_MAX);
-    let refusal_log = Arc::new(LogThrottle::new(LOG_INTERVAL));
+    let (refusal_log, predecessors) = (Arc::new(LogThrottle::new(LOG_INTERVAL)), Arc::new(predecessors));
     tasks.spawn(async move {
         loop {
             let tcp = tokio::select! {
@@ -73,11 +75,11 @@ pub(crate) fn incoming(
                     continue;
                 }
             };
-            let (acceptor, cluster, accepted) = (TlsAcceptor::from(tls.0.get()), cluster.clone(), accepted.clone());
-            let monitor = monitor.clone();
+            let (tls, cluster, accepted) = (tls.clone(), cluster.clone(), accepted.clone());
+            let (monitor, predecessors) = (monitor.clone(), Arc::clone(&predecessors));
             let (counters, refusal_log) = (Arc::clone(&counters), Arc::clone(&refusal_log));
             handshakes.begin(address.ip(), async move {
-                match tokio::time::timeout(HANDSHAKE_TIMEOUT, shake_hands(tcp, acceptor, &cluster)).await {
+                match tokio::time::timeout(HANDSHAKE_TIMEOUT, shake_hands(tcp, &tls, &predecessors, &cluster)).await {
                     Ok(Ok((mut tls, _))) if tls.get_ref().1.server_name() == Some(PROBE) => {
                         tokio::time::timeout(HANDSHAKE_TIMEOUT, tls.shutdown()).await.ok(); // the peer may be gone
                     }
@@ -109,12 +111,12 @@ pub async fn wait_for_peer(
     cluster: &ClusterId,
     node: NodeId,
 ) -> Result<NodeId, StartError> {
-    let acceptor = TlsAcceptor::from(ServerTls::new(tls, cluster, node)?.0.get());
+    let (tls, predecessors) = (ServerTls::new(tls, cluster, node)?, Predecessors::default());
     let failed = |source| StartError::Listen { address, source };
     let listener = TcpListener::bind(address).await.map_err(failed)?;
     loop {
         let (tcp, _) = listener.accept().await.map_err(failed)?;
-        let handshake = tokio::time::timeout(HANDSHAKE_TIMEOUT, shake_hands(tcp, acceptor.clone(), cluster));
+        let handshake = tokio::time::timeout(HANDSHAKE_TIMEOUT, shake_hands(tcp, &tls, &predecessors, cluster));
         if let Ok(Ok((_, Caller(peer)))) = handshake.await {
             return Ok(peer);
         }
@@ -123,11 +125,18 @@ pub async fn wait_for_peer(
 
 async fn shake_hands(
     tcp: TcpStream,
-    acceptor: TlsAcceptor,
+    own: &ServerTls,
+    predecessors: &Predecessors,
     cluster: &ClusterId,
 ) -> io::Result<(TlsStream<TcpStream>, Caller)> {
     tcp.set_nodelay(true)?;
-    let tls = acceptor.accept(tcp).await?;
+    let handshake = LazyConfigAcceptor::new(Acceptor::default(), tcp).await?;
+    if let Some(predecessor) = predecessors.asked_for(&handshake.client_hello()) {
+        handshake.into_stream(predecessor).await?;
+        let why = "a restore has replaced the cluster of this host; rejoin it with `muster host join --rejoin`";
+        return Err(io::Error::new(io::ErrorKind::PermissionDenied, why));
+    }
+    let tls = handshake.into_stream(own.0.get()).await?;
     let certificate = tls.get_ref().1.peer_certificates().and_then(<[_]>::first);
     let node = certificate.and_then(|certificate| node_in(certificate, cluster));
     let Some(node) = node else {

@@ -11,10 +11,12 @@ use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, ServerConfig, SignatureScheme,
+    CertificateError, ClientConfig, ClientConnection, DigitallySignedStruct, Error, RootCertStore, ServerConfig,
+    SignatureScheme,
 };
 
 use super::certificate::{check_time, expired_on, node_in};
+use super::replacement;
 use crate::config::{ClusterId, PeerTls};
 use crate::error::StartError;
 
@@ -171,8 +173,13 @@ impl ClientTls {
             .with_custom_certificate_verifier(verifier)
             .with_client_auth_cert(chain, key)
             .map_err(|error| unusable("certificate", error))?;
-        config.alpn_protocols = vec![ALPN.to_vec()];
+        config.alpn_protocols = vec![ALPN.to_vec(), replacement::protocol(&self.cluster)];
         Ok(Arc::new(config))
+    }
+
+    /// Checks whether the other end of a connection has said that a restore has replaced this cluster.
+    pub(super) fn is_replaced(&self, connection: &ClientConnection) -> bool {
+        connection.alpn_protocol() == Some(&replacement::protocol(&self.cluster))
     }
 }
 

@@ -29,6 +29,7 @@ use crate::membership::key_replacement::KeyReplacement;
 use crate::membership::{Membership, MembershipReconciler};
 use crate::node_rpc::{NodeRpc, NodeRpcServer};
 use crate::peer::pre_vote_order::PreVoteOrder;
+use crate::peer::replacement::Predecessors;
 use crate::peer::{Peers, ServerTls, incoming};
 use crate::peer_service::authorization::PeerAuthorizer;
 use crate::peer_service::streamed_requests::RequestHandler;
@@ -105,6 +106,7 @@ impl Assembly {
             reads: reads.clone(),
             applied_state: Arc::clone(&applied_state),
             guard: peers.guard().clone(),
+            replaced: peers.replaced().clone(),
             disk: space.clone(),
             syncs: log.sync_timer().clone(),
             key_replacement: KeyReplacement::default(),
@@ -163,7 +165,7 @@ impl Assembly {
     /// Starts to respond to peers.
     pub(super) fn serve_peers(&self, listener: TcpListener) {
         let Self { parts, disk, .. } = self;
-        let tls = parts.server_tls.clone();
+        let tls = (parts.server_tls.clone(), Predecessors::new(&parts.config.predecessors, &parts.config.cluster_id));
         let ReplicaParts { config, raft, log, monitor, proposer, guard, counters, tasks, .. } = parts;
         let access = PeerAuthorizer {
             cluster: config.cluster_id.clone(),

@@ -31,7 +31,8 @@ impl Status {
             node_id,
             generation: parts.generation,
             role,
-            leader: leader.filter(|_| !not_ready.contains(&NotReady::OldFeatureLevel)),
+            leader: leader
+                .filter(|_| !not_ready.iter().any(|it| matches!(it, NotReady::OldFeatureLevel | NotReady::Replaced))),
             term: metrics.current_term,
             last_log: LogIndex::new(metrics.last_log_index.unwrap_or_default()),
             committed,

@@ -89,6 +89,7 @@ mod tests {
             founding_delay: Duration::ZERO,
             may_vote: true,
             resolves_only_running_nodes: false,
+            predecessors: Vec::new(),
             data_dir: "unused".into(),
             listen: "127.0.0.1:0".parse().expect("an address"),
             members: [1, 2, 3].map(member).to_vec(),

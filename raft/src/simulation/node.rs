@@ -84,6 +84,7 @@ impl DurableNode {
             founding_delay: std::time::Duration::ZERO,
             may_vote: self.id != LEARNER,
             resolves_only_running_nodes: false,
+            predecessors: Vec::new(),
             data_dir: self.snapshots.path().to_owned(),
             listen: "127.0.0.1:0".parse().expect("an address"),
             members: vec![MemberConfig { node_id, address: String::new() }],

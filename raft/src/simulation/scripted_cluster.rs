@@ -372,6 +372,7 @@ async fn start(connector: Connector, log: Log, directory: &TempDir, tuning: Tuni
         founding_delay: Duration::ZERO,
         may_vote: true,
         resolves_only_running_nodes: false,
+        predecessors: Vec::new(),
         data_dir: directory.path().to_owned(),
         listen: "127.0.0.1:0".parse().expect("an address"),
         members: vec![MemberConfig { node_id, address: String::new() }],

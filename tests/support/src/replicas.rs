@@ -46,6 +46,7 @@ pub fn replica_config(
         founding_delay: Duration::ZERO,
         may_vote: true,
         resolves_only_running_nodes: false,
+        predecessors: Vec::new(),
         tuning: timings::tuning(),
     }
 }

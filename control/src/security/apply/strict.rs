@@ -8,7 +8,7 @@
 
 use crate::base::{FeatureLevel, PolicyId, QuotaRefusal, Refusal, RoleId, RuleId, SecurityRefusal};
 use crate::control::ApplyContext;
-use crate::security::{Mode, ObjectId, PolicyBody, PolicyCoverage, Role, Security, User};
+use crate::security::{LogMark, Mode, ObjectId, PolicyBody, PolicyCoverage, Role, Security, User};
 
 /// Work to follow a link to a role or a policy.
 const LINK: usize = 100;
@@ -18,7 +18,7 @@ impl Security {
     /// already. Its clients may depend on the present permissions, so an administrator decides.
     ///
     /// Also gives existing API keys their ceilings.
-    pub(crate) fn raise_level(&mut self, from: FeatureLevel, to: FeatureLevel) {
+    pub(crate) fn raise_level(&mut self, from: FeatureLevel, to: FeatureLevel, context: &ApplyContext) {
         if from == FeatureLevel::FIRST && to >= FeatureLevel::SECURITY_HARDENING {
             self.head.strict_permissions = Some(true);
         }
@@ -27,6 +27,7 @@ impl Security {
         }
         if to >= FeatureLevel::V0_8 {
             self.head.enforces_manager_denials = Some(true);
+            self.head.log_mark.get_or_insert(LogMark { index: context.index, at: context.now });
         }
     }
 

@@ -26,6 +26,11 @@ pub(crate) const BACKUP_KEY: &str = "backup.key";
 pub(crate) const BACKUP_PUBLIC_KEY: &str = "backup.pub";
 pub(crate) const DEFAULT_BACKUPS: &str = "backups";
 
+/// In the data directory: folders with one file for each cluster of this host. The first has the last users, and the second
+/// the certificate and key of each node that a restore has replaced.
+pub(crate) const ACCESS: &str = "access";
+pub(crate) const PREDECESSORS: &str = "predecessors";
+
 /// Returns the journal, if this is the configuration of a service that `muster host` has set up.
 pub(crate) fn journal_of(config: &Path) -> Option<PathBuf> {
     Some(config.with_file_name(JOURNAL)).filter(|journal| config.ends_with(CONFIG) && journal.exists())

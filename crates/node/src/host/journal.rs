@@ -14,7 +14,7 @@ use super::floating::own_addresses::OwnAddresses;
 use super::machine::{self, CONFIG, MANAGER, Machine, NODE};
 use super::state::{Origin, Stage, State};
 use super::wazuh_role::NewMaster;
-use crate::config::host_files::{BACKUP_KEY, BACKUP_PUBLIC_KEY, DEFAULT_BACKUPS};
+use crate::config::host_files::{ACCESS, BACKUP_KEY, BACKUP_PUBLIC_KEY, DEFAULT_BACKUPS, PREDECESSORS};
 use crate::manager::settings_copy::AcceptedScripts;
 use crate::manager::steps;
 use crate::new_passwords::PASSWORDS;
@@ -22,7 +22,8 @@ use crate::new_passwords::PASSWORDS;
 pub(super) const FILE: &str = crate::config::host_files::JOURNAL;
 
 /// Entries of the data directory that a node takes over from the node that it replaces.
-const INHERITED: [&str; 6] = ["spool", "tls", PASSWORDS, DEFAULT_BACKUPS, BACKUP_KEY, BACKUP_PUBLIC_KEY];
+const INHERITED: [&str; 8] =
+    ["spool", "tls", ACCESS, PREDECESSORS, PASSWORDS, DEFAULT_BACKUPS, BACKUP_KEY, BACKUP_PUBLIC_KEY];
 
 #[derive(Default, Serialize, Deserialize)]
 pub(super) struct Journal {

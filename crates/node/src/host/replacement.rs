@@ -3,20 +3,22 @@
 //! Only the identity and the Raft data change. The host keeps its settings, its manager's setup and its waiting events.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
-use anyhow::ensure;
+use anyhow::{Context, ensure};
 use muster_manager::setup::{Account, Attributes, Plan, safe_fs};
+use muster_raft::ClusterId;
 use toml::Value;
 
 use super::copied_files::CopiedFiles;
 use super::journal::Journal;
 use super::machine::{self, CONFIG, Machine};
 use super::manager_files;
-use super::state::State;
-use crate::config::host_files::{AUTHORITY, AUTHORITY_KEY, BACKUP_KEY, CERTIFICATE, KEY};
+use super::state::{Origin, State};
+use crate::config::host_files::{AUTHORITY, AUTHORITY_KEY, BACKUP_KEY, CERTIFICATE, KEY, PREDECESSORS};
 use crate::config::shared_settings::node_sections::KeyChange;
 use crate::manager::config_file::ConfigFile;
-use crate::manager::{settings_copy, steps};
+use crate::manager::{safe_input, settings_copy, steps};
 
 /// What distinguishes the new node from the previous one.
 pub(super) struct Identity {
@@ -89,6 +91,13 @@ pub(super) fn apply(machine: &Machine, journal: &mut Journal) -> anyhow::Result<
     journal.home().iter().try_for_each(|home| manager_files::archive_keys(home, &archive))?;
     machine::move_into(&archive.join("data"), journal.node_data()?)?;
     provide_data_dir(machine, journal)?;
+    if journal.origin() == Origin::Restore
+        && let Err(error) = keep_predecessor(&copies, journal)
+    {
+        progress!(
+            "warning: stop the other hosts' nodes, because this host cannot notify them of the restore: {error:#}"
+        );
+    }
     safe_fs::remove(&machine.file(AUTHORITY_KEY))?;
     let mut config = Plan::default();
     for (name, content) in &journal.pending_files {
@@ -99,6 +108,23 @@ pub(super) fn apply(machine: &Machine, journal: &mut Journal) -> anyhow::Result<
         }
     }
     steps::write_config(journal.home().as_ref(), &config)
+}
+
+/// Gives the new node the certificate of the previous one, with which it notifies the other hosts that their cluster is replaced.
+/// The archive has the previous files also if an interrupted command has already written the new ones.
+fn keep_predecessor(archived: &Path, journal: &Journal) -> anyhow::Result<()> {
+    let config: toml::Table = safe_input::text(&archived.join(CONFIG))?.parse()?;
+    let cluster = config.get("cluster").and_then(|section| section.get("id")?.as_str());
+    let cluster: ClusterId = cluster.context("the previous configuration has no cluster.id")?.parse()?;
+    let pem =
+        safe_input::certificates(&archived.join(CERTIFICATE))? + "\n" + &safe_input::private_key(&archived.join(KEY))?;
+    let data_dir = journal.data_dir.as_deref().context("the node has no data directory")?;
+    let folder = data_dir.join(PREDECESSORS);
+    let write = || {
+        safe_fs::create_dir(&folder, 0o700)?;
+        safe_fs::write_private(&folder.join(cluster.as_str()), pem.as_bytes())
+    };
+    Ok(Account::of_owner(data_dir)?.run(write)??)
 }
 
 /// After the loss of a disk, the directory is missing or belongs to root. The temporary node runs as its owner.

@@ -1,6 +1,6 @@
 //! `muster host restore`: starts a new cluster from a backup, on a new host or in place of this host's node.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Error, ensure};
 use clap::Args;
@@ -11,7 +11,7 @@ use serde_json::json;
 use super::draft::{Draft, START_STEP, STOP_STEP, plan_text, restart_step};
 use super::init::{self, ELSEWHERE, FIRST_NODE, InitArgs};
 use super::journal::Journal;
-use super::login::LoginArgs;
+use super::login::{Credentials, LoginArgs};
 use super::machine::{CONFIG, Machine};
 use super::manager_files;
 use super::replacement::{self, Identity};
@@ -68,10 +68,7 @@ async fn restore(args: &RestoreArgs, mut backup: Backup) -> anyhow::Result<()> {
     args.init.check_floating_address(&machine, start)?;
     let is_restored = start == Start::Continue && journal.state.stage == Stage::Configured;
     let needs_password = *hosts > 1 && !seed.new_passwords && !is_restored;
-    let verify = || args.login.verify(&saved.view.control, machine.config().ok().as_ref());
-    let administrator = needs_password.then(verify).transpose().context(
-        "the join tokens need an administrator's password from the time of the backup (if it is lost, add --new-passwords)",
-    )?;
+    let administrator = needs_password.then(|| administrator(args, &machine, saved)).transpose()?;
     let mut summary = format!("Backup of {}\n\n", description(saved, &hash));
     if is_same_backup {
         summary += "note: this host was already restored from this backup; if you only need a token, run `muster host token`\n";
@@ -96,7 +93,7 @@ async fn restore(args: &RestoreArgs, mut backup: Backup) -> anyhow::Result<()> {
     if !draft.proceeds(&machine, &journal, start)? {
         return Ok(());
     }
-    let mut todo = backup.todo(journal.home.is_some());
+    let mut todo = backup.todo(journal.data_dir.as_slice(), journal.home.is_some());
     if !journal.keeps_authority {
         todo.insert(0, format!("Give the new {} to all clients.", machine.file(AUTHORITY).display()));
     }
@@ -105,14 +102,23 @@ async fn restore(args: &RestoreArgs, mut backup: Backup) -> anyhow::Result<()> {
         todo.push(format!("Once all hosts have joined, take the CA key off this host, including {}.", key.display()));
     }
     if *hosts > 1 {
-        todo.insert(
-            0,
-            "Run the commands above now. Until a host rejoins, the changes that it accepts are lost.".to_owned(),
-        );
+        todo.insert(0, "Run the commands above now, because the new cluster tolerates no failure yet.".to_owned());
     }
     let backup = Some(first_node::Backup { saved: backup.saved, args: seed, administrator });
     Runner::new(&machine, &mut journal, Options { hosts: *hosts, backup, ..Options::default() }).set_up().await?;
     init::report(&args.init, &machine, &journal, true, seed.new_passwords, &todo)
+}
+
+/// Returns a login that will be valid in the restored cluster.
+fn administrator(args: &RestoreArgs, machine: &Machine, saved: &SavedState) -> anyhow::Result<Credentials> {
+    let config = machine.config().ok();
+    let data_dirs = Vec::from_iter(config.iter().map(|config| config.node.data_dir.clone()));
+    let later = args.options.seed.later_users(saved, &data_dirs, &mut Vec::new());
+    let password = if later.is_some() { "present password" } else { "password from the time of the backup" };
+    let verified = args.login.verify(later.as_ref().unwrap_or(&saved.view.control), config.as_ref());
+    verified.with_context(|| {
+        format!("the join tokens need an administrator's {password} (if it is lost, add --new-passwords)")
+    })
 }
 
 /// Returns the authority of the previous cluster with a new certificate, or `None` if the restore has to create another one.
@@ -144,7 +150,8 @@ async fn plan_new_node(
     )?;
     let config = machine.config()?;
     muster_raft::check_restore(saved, &config.node.replica_dir(), &config.cluster.id)?;
-    draft.notes.extend(notes(args, saved, journal.home().as_ref(), journal.keeps_authority));
+    draft.notes.extend(notes(args, saved, &config.node.data_dir, journal.home().as_ref(), journal.keeps_authority));
+    draft.notes.push("this host cannot notify the previous cluster's nodes, so stop any that still run".to_owned());
     draft.notes.push("a backup has no muster.toml or ossec.conf, so this host starts with its own settings".to_owned());
     let steps = match journal.home {
         Some(_) => vec![STOP_STEP, RESTORE_STEP, START_STEP],
@@ -169,7 +176,11 @@ fn plan_replacement(
     );
     let authority = kept_authority(args, machine, cluster)?;
     let keeps_authority = authority.is_some();
-    let mut notes = notes(args, saved, config.manager.as_ref(), keeps_authority);
+    let mut notes = notes(args, saved, data_dir, config.manager.as_ref(), keeps_authority);
+    notes.push(format!(
+        "any other hosts of the cluster {} keep serving agents, but accept no changes until they rejoin",
+        config.cluster.id
+    ));
     if !keeps_authority && config.https_agents.certificate.as_ref() == Some(&config.peers.certificate) {
         let link = "docs/operations/certificates.md#replace-the-ca";
         notes.push(format!("Wazuh 5.x agents will refuse the new certificates; see {link}"));
@@ -188,8 +199,14 @@ fn plan_replacement(
     Ok((Journal { keeps_authority, ..journal }, plan_text(&notes, config.node.name.as_str(), &steps)))
 }
 
-fn notes(args: &RestoreArgs, saved: &SavedState, manager: Option<&Home>, keeps_authority: bool) -> Vec<String> {
-    let mut notes = args.options.seed.prepare(&mut saved.clone(), manager);
+fn notes(
+    args: &RestoreArgs,
+    saved: &SavedState,
+    data_dir: &Path,
+    manager: Option<&Home>,
+    keeps_authority: bool,
+) -> Vec<String> {
+    let mut notes = args.options.seed.prepare(&mut saved.clone(), &[data_dir.to_owned()], manager);
     if !keeps_authority && !args.options.new_authority {
         let remedy = "to keep it, copy ca.key from the first host, and add --ca-key";
         notes.push(format!(
@@ -200,9 +217,6 @@ fn notes(args: &RestoreArgs, saved: &SavedState, manager: Option<&Home>, keeps_a
     notes.extend(manager.and_then(|home| manager_files::extra_ruleset_files(home, &ruleset)));
     notes.push(
         "all other changes since the backup are lost, and so are all API keys and unfinished commands".to_owned(),
-    );
-    notes.push(
-        "other hosts stay in the previous cluster until they join, and what they accept meanwhile is lost".to_owned(),
     );
     notes
 }

@@ -3,7 +3,6 @@
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))] // runs as root
 
 use std::collections::BTreeSet;
-use std::fmt::Display;
 use std::time::{Duration, SystemTime};
 
 use muster_cli::import::{AgentGroups, read_agent_groups};
@@ -12,8 +11,7 @@ use muster_manager::Home;
 use muster_manager::setup::{Account, safe_fs};
 use muster_wazuh::v4::{ClientKeyLine, KeyFile};
 
-/// Number of agents or groups that a note names.
-const SHOWN: usize = 10;
+use super::report::note;
 
 /// The agents in a manager's `client.keys`.
 #[derive(Debug, Default)]
@@ -148,12 +146,6 @@ impl ManagerAgents {
             .filter(|id| Some(*id) <= highest && !present.contains(id))
             .collect()
     }
-}
-
-fn note(text: &str, items: &[impl Display]) -> Option<String> {
-    let shown = Vec::from_iter(items.iter().take(SHOWN).map(ToString::to_string)).join(", ");
-    let more = if items.len() > SHOWN { format!(" and {} more", items.len() - SHOWN) } else { String::new() };
-    (!items.is_empty()).then(|| format!("{text}: {shown}{more}"))
 }
 
 #[cfg(test)]

@@ -8,6 +8,9 @@ use muster_raft::ClusterId;
 use super::Backup;
 use super::saved_state::{description, timestamp_text};
 
+/// Number of items that a note names.
+const SHOWN: usize = 10;
+
 /// Result of a restore. Its text ends with the operator's tasks.
 pub(crate) struct Report {
     /// Tasks in their order. An installation inserts its own, such as the start of the nodes.
@@ -21,9 +24,9 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    pub(super) fn new(backup: &Backup, cluster: &ClusterId, has_manager: bool) -> Self {
+    pub(super) fn new(backup: &Backup, cluster: &ClusterId, todo: Vec<String>) -> Self {
         Self {
-            todo: backup.todo(has_manager),
+            todo,
             agents: 0,
             has_new_passwords: false,
             archives: Vec::new(),
@@ -43,8 +46,10 @@ impl fmt::Display for Report {
 }
 
 impl Backup {
-    /// Returns the tasks that a restore of this backup leaves in every installation. A manager knows the later agents.
-    pub(crate) fn todo(&self, has_manager: bool) -> Vec<String> {
+    /// Returns the tasks that a restore of this backup leaves in every installation. The data directories may have the later
+    /// users, and a manager knows the later agents.
+    pub(crate) fn todo(&self, data_dirs: &[PathBuf], has_manager: bool) -> Vec<String> {
+        let later_users = self.options.seed.later_users(&self.saved, data_dirs, &mut Vec::new());
         let control = &self.saved.view.control;
         let time = timestamp_text(control.clock().as_secs());
         let valid = control.security().api_keys().filter(|key| key.expires_at > control.clock());
@@ -57,7 +62,11 @@ impl Backup {
             }),
             (!keys.is_empty())
                 .then(|| format!("Issue these API keys again, with `muster api-keys create`: {}.", keys.join(", "))),
-            Some(format!("Repeat the changes made after {time}. Removed users and old passwords are valid again.")),
+            Some(format!("Repeat the changes made after {time}.")),
+            later_users.is_none().then(|| {
+                "Begin with any removed users and changed passwords, because the users are those of the backup."
+                    .to_owned()
+            }),
             (!has_manager).then(|| "Enroll the agents that were added after that time again.".to_owned()),
             key_file.map(|path| format!("Take the backup key {} off the nodes.", path.display())),
         ];
@@ -69,4 +78,11 @@ impl Backup {
 pub(crate) fn todo_text(tasks: &[String]) -> String {
     let lines = tasks.iter().zip(1..).map(|(task, number): (_, usize)| format!("  {number}. {task}\n"));
     lines.fold("\nStill to do:\n".to_owned(), |text, line| text + &line)
+}
+
+/// Returns a note that names the first items, or `None` if there are none.
+pub(super) fn note(text: &str, items: &[impl fmt::Display]) -> Option<String> {
+    let shown = Vec::from_iter(items.iter().take(SHOWN).map(ToString::to_string)).join(", ");
+    let more = if items.len() > SHOWN { format!(" and {} more", items.len() - SHOWN) } else { String::new() };
+    (!items.is_empty()).then(|| format!("{text}: {shown}{more}"))
 }

@@ -1,15 +1,16 @@
 //! Turns a backup into the first state of a new cluster.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::SystemTime;
 
 use clap::Args;
-use muster_control::Timestamp;
+use muster_control::{Control, Timestamp};
 use muster_manager::Home;
 use muster_manager::setup::Account;
 use muster_raft::{MAX_CLOCK_SKEW, SavedState};
 
+use super::later_access;
 use super::manager_agents::ManagerAgents;
 use super::saved_state::timestamp_text;
 use crate::config::Config;
@@ -38,23 +39,48 @@ pub(crate) struct SeedArgs {
     /// if the manager on this host knows of their removal.
     #[arg(long)]
     restore_removed_agents: bool,
+    /// Bring back the users, passwords and roles of the backup, for example because an intruder has changed them. By
+    /// default, they stay as this node has last seen them.
+    #[arg(long)]
+    restore_users: bool,
 }
 
 impl SeedArgs {
     /// The default options, with `--new-passwords`.
-    pub(crate) const NEW_PASSWORDS: Self =
-        Self { new_passwords: true, reset_clock: false, id_gap: ID_GAP, restore_removed_agents: false };
+    pub(crate) const NEW_PASSWORDS: Self = Self {
+        new_passwords: true,
+        reset_clock: false,
+        id_gap: ID_GAP,
+        restore_removed_agents: false,
+        restore_users: false,
+    };
 
     /// Returns a text that differs if the options would give another state.
     pub(crate) fn fingerprint(&self) -> String {
         let removed = if self.restore_removed_agents { " with removed agents" } else { "" };
-        format!("{} {} {}{removed}", self.new_passwords, self.reset_clock, self.id_gap)
+        let users = if self.restore_users { " with users" } else { "" };
+        format!("{} {} {}{removed}{users}", self.new_passwords, self.reset_clock, self.id_gap)
     }
 
-    /// Corrects the clock, and adds what the manager knows of the time after the backup. Returns notes for the operator.
-    pub(crate) fn prepare(&self, saved: &mut SavedState, manager: Option<&Home>) -> Vec<String> {
-        let saved_at = saved.view.control.clock();
-        let mut notes = Vec::from_iter(check_clock(saved, self.reset_clock));
+    /// Returns a state with the users of the new cluster, unless they are those of the backup. Adds notes for the operator.
+    pub(crate) fn later_users(
+        &self,
+        saved: &SavedState,
+        data_dirs: &[PathBuf],
+        notes: &mut Vec<String>,
+    ) -> Option<Arc<Control>> {
+        later_access::find(saved, if self.restore_users { &[] } else { data_dirs }, notes)
+    }
+
+    /// Corrects the clock, and adds what the nodes with these data directories and the manager know of the time after the
+    /// backup. Returns notes for the operator.
+    pub(crate) fn prepare(&self, saved: &mut SavedState, data_dirs: &[PathBuf], manager: Option<&Home>) -> Vec<String> {
+        let (saved_at, mut notes) = (saved.view.control.clock(), Vec::new());
+        if let Some(later) = self.later_users(saved, data_dirs, &mut notes) {
+            notes.extend(later_access::differences(&saved.view.control, &later));
+            Arc::make_mut(&mut saved.view.control).take_access_of(&later);
+        }
+        notes.extend(check_clock(saved, self.reset_clock));
         let agents = manager.map(|home| ManagerAgents::read(home, saved_at, &mut notes)).unwrap_or_default();
         let control = Arc::make_mut(&mut saved.view.control);
         notes.extend(agents.update(control, self.restore_removed_agents, self.id_gap));

@@ -6,7 +6,7 @@ use muster_cli::private_files::create_dir;
 use muster_gateway::v4::EnrollmentConfig;
 use muster_http::{OidcConfig, OidcSettings, UpstreamConfig};
 use muster_notify::{NotifyConfig, ReceiverConfig};
-use muster_raft::{MemberConfig, PeerTls, ReplicaConfig};
+use muster_raft::{MemberConfig, PeerTls, Predecessor, ReplicaConfig};
 use muster_wazuh::v4::enrollment::Password;
 
 use super::certificates::{Certificates, Expiry, NamedCertificates};
@@ -14,6 +14,7 @@ use super::manager::installation;
 use super::notify;
 use super::tls::{authorities, certificates, of_file, secret};
 use super::warnings::Warning;
+use crate::config::host_files::PREDECESSORS;
 use crate::config::{Config, NodeConfig, UpstreamPassword, UpstreamSource};
 use crate::failure::{Exit, Failure};
 
@@ -99,8 +100,20 @@ fn replica_config(config: &Config, tls: PeerTls) -> ReplicaConfig {
         may_vote: config.node.voter,
         resolves_only_running_nodes: installation(config).has_containers(),
         tls,
+        predecessors: predecessors(&config.node),
         tuning: config.raft.clone(),
     }
+}
+
+/// Returns the nodes that `muster host restore` has replaced on this host.
+fn predecessors(node: &NodeConfig) -> Vec<Predecessor> {
+    let files = std::fs::read_dir(node.data_dir.join(PREDECESSORS)).into_iter().flatten().flatten();
+    let read = |file: std::fs::DirEntry| {
+        let cluster = file.file_name().to_str()?.parse().ok()?;
+        // Replication reports a file that it cannot use.
+        Some(Predecessor { cluster, pem: std::fs::read_to_string(file.path()).unwrap_or_default() })
+    };
+    files.filter_map(read).collect()
 }
 
 /// Returns the password from the configuration or from its file. An error does not show the content.

@@ -22,7 +22,7 @@ use super::manager::ManagerHost;
 use super::manager::scans::ManagerScans;
 use super::stream::Streams;
 use super::{cluster_init, gateways, manager, outage_log, port_check};
-use crate::backup::Backups;
+use crate::backup::{AccessCopy, Backups};
 use crate::config::Config;
 use crate::config::enrollment_record::EnrollmentRecord;
 use crate::failure::{Exit, Failure};
@@ -52,6 +52,7 @@ pub(super) struct Node {
     enrollment_record: EnrollmentRecord,
     streams: Streams,
     backups: Backups,
+    access_copy: AccessCopy,
     host: ManagerHost,
     notifier: Notifier,
     gateway: Gateway,
@@ -86,6 +87,7 @@ impl Node {
         };
         watched.get_or_init(|| replica.progress());
         tokio::spawn(outage_log::run(replica.clone()));
+        let access_copy = AccessCopy::start(&replica, &config.node.data_dir);
         let mut lease = Lease::start(replica.clone(), config);
         let mut enrollment_record = EnrollmentRecord::new(config, &enrollment);
         let opened = async {
@@ -155,6 +157,7 @@ impl Node {
                     enrollment_record,
                     streams,
                     backups,
+                    access_copy,
                     host,
                     notifier,
                     gateway,
@@ -207,6 +210,7 @@ impl Node {
         }
         self.host.stop(deadline.saturating_duration_since(Instant::now()) / 4).await;
         self.streams.stop().await;
+        self.access_copy.stop(deadline - reserve / 2).await;
         close(self.replica, self.lease, deadline).await;
     }
 }

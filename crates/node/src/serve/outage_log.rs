@@ -80,7 +80,11 @@ pub(super) async fn run(replica: Replica) {
             }
             led_at = now;
         } else if now - led_at >= GRACE && lacks_quorum.changes_to(true, now) {
-            if status.not_ready.contains(&NotReady::OldFeatureLevel) {
+            if status.not_ready.contains(&NotReady::Replaced) {
+                tracing::warn!(
+                    "a restore on another host has replaced this cluster: changes fail until this host rejoins"
+                );
+            } else if status.not_ready.contains(&NotReady::OldFeatureLevel) {
                 tracing::warn!("feature level too old: changes fail until all nodes are upgraded");
             } else {
                 tracing::warn!("quorum lost: this node reaches no leader, so logins and changes fail");

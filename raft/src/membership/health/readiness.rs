@@ -11,6 +11,7 @@ use tokio_util::sync::CancellationToken;
 use crate::engine::monitor::RaftMonitor;
 use crate::fatal::FatalSignal;
 use crate::membership::key_replacement::KeyReplacement;
+use crate::peer::replacement::ReplacedPeers;
 use crate::peer::restore_guard::RestoreGuard;
 use crate::reads::ReadIndexBatcher;
 use crate::state_machine::AppliedState;
@@ -38,6 +39,7 @@ pub(crate) struct Readiness {
     pub(crate) reads: ReadIndexBatcher,
     pub(crate) applied_state: Arc<AppliedState>,
     pub(crate) guard: RestoreGuard,
+    pub(crate) replaced: ReplacedPeers,
     pub(crate) disk: DiskSpace,
     pub(crate) syncs: SyncTimer,
     pub(crate) key_replacement: KeyReplacement,
@@ -60,6 +62,7 @@ impl Readiness {
         let will_stop = self.will_stop.load(Ordering::Relaxed) || self.guard.is_restored();
         let reasons = [
             (NotReady::Stopped, will_stop || self.stopping.is_cancelled() || self.fatal.get().is_some()),
+            (NotReady::Replaced, self.replaced.include_a_member(&self.monitor)),
             (NotReady::NoLeader, leader.is_none()),
             (NotReady::ReadsFail, leader.is_some() && !self.reads.have_succeeded_within(READS_SUCCEED_WITHIN)),
             (NotReady::CatchingUp, is_behind || !self.has_recovered.load(Ordering::Relaxed)),

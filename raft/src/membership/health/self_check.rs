@@ -172,6 +172,11 @@ impl Observations {
         if self.not_ready.contains(&NotReady::DiskFull) {
             faults.push(failure(FaultCause::DiskFull, "has a full disk: less than raft.disk_reserve is free"));
         }
+        if self.not_ready.contains(&NotReady::Replaced) {
+            let detail =
+                "is in a cluster that a restore has replaced: run `muster host join TOKEN --rejoin` on its host";
+            faults.push(failure(FaultCause::Replaced, detail));
+        }
         if let Some(date) = &self.certificate_expired_on {
             faults
                 .push(failure(FaultCause::PeerCertificate, &format!("has a peer certificate that expired on {date}")));

@@ -45,10 +45,11 @@ impl Runner<'_> {
         let Backup { mut saved, args, administrator } = self.options.backup.take().context("there is no backup")?;
         self.journal.clear_data()?;
         self.journal.invitations.clear();
-        for note in args.prepare(&mut saved, self.journal.home().as_ref()) {
+        let config = self.machine.config()?;
+        for note in args.prepare(&mut saved, std::slice::from_ref(&config.node.data_dir), self.journal.home().as_ref())
+        {
             progress!("  {note}");
         }
-        let config = self.machine.config()?;
         if let Some(task) = keep_enrollment_closed(&mut saved, &config) {
             progress!("  {task}");
         }

@@ -104,6 +104,69 @@ fn clients_keep_their_authority_and_old_hosts_must_rejoin() {
 
 #[test]
 #[ignore = "slow"]
+fn hosts_that_missed_the_restore_accept_no_changes() {
+    let [first, second, third, rehearsal] = [1, 2, 3, 4].map(Host::new);
+    let tokens = first.run("host init -y")["tokens"].clone();
+    second.run(&join(&tokens[0]));
+    third.run(&join(&tokens[1]));
+    first.run("snapshot save backup --unencrypted");
+    fs::copy(first.path("backup"), rehearsal.path("backup")).unwrap();
+    rehearsal.run("host restore -y backup --hosts 1");
+    register(&second, "after-the-rehearsal");
+
+    let others = [&second, &third];
+    others.iter().for_each(|host| host.systemctl("disable"));
+    first.run("host restore -y backup --new-authority");
+    // The first cluster also hears of a second restore.
+    let output = first.attempt("host restore -y backup --new-authority --id-gap 7").unwrap();
+    others.iter().for_each(|host| host.systemctl("enable"));
+    for host in others {
+        wait_for("the refusal", || host.attempt("health").err().filter(|why| why.contains("a restore has replaced")));
+    }
+    assert!(second.attempt("agents register lost").is_err() && second.is_running());
+
+    let commands = output.lines().filter_map(|line| line.strip_prefix("  muster "));
+    others.into_iter().zip(commands).for_each(|(host, command)| _ = host.run(&format!("{command} -y")));
+    wait_for("three voters", || (votes(&second) == [true; 3]).then_some(()));
+    register(&second, "kept");
+}
+
+#[test]
+#[ignore = "slow"]
+fn restore_revives_no_user_and_no_password() {
+    let host = Host::new(1);
+    host.run("host init -y --hosts 1");
+    host.write("old", "Old.Passw0rd");
+    host.write("new", "New.Passw0rd");
+    for user in ["alice", "carol"] {
+        host.run(&format!("users create {user} --role readonly --new-password-file old"));
+    }
+    host.run("snapshot save backup --unencrypted");
+    host.run("users remove alice --yes");
+    host.run("users set-password carol --new-password-file new");
+    let logins = || {
+        [("alice", "old"), ("carol", "old"), ("carol", "new")]
+            .map(|(user, file)| host.attempt(&format!("agents list --user {user} --password-file {file}")).is_ok())
+    };
+
+    let plan = || host.attempt("host restore --dry-run backup --hosts 1").unwrap();
+    let plan = wait_for("the copy of the users", || Some(plan()).filter(|plan| plan.contains("backup: carol")));
+    assert!(plan.contains("removed after the backup: alice") && plan.contains("--restore-users"), "{plan}");
+    // The second restore no longer finds the log of the first cluster.
+    for gap in [1, 2] {
+        host.run(&format!("host restore -y backup --hosts 1 --id-gap {gap}"));
+        assert_eq!(logins(), [false, false, true]);
+    }
+    let output = host.attempt("host restore -y backup --hosts 1 --restore-users").unwrap();
+    assert!(output.contains("the users are those of the backup"), "{output}");
+    assert_eq!(logins(), [true, true, false]);
+    host.run("users remove alice --yes");
+    host.run("host restore -y backup --hosts 1");
+    assert_eq!(logins(), [false, true, false], "the present cluster counts, and not the first one");
+}
+
+#[test]
+#[ignore = "slow"]
 fn restore_follows_the_manager_and_names_later_rule_files() {
     let (master, worker) = (Host::new(1).with_manager("master"), Host::new(2).with_manager("worker"));
     let original = master.read("var/ossec/etc/ossec.conf");
