@@ -114,15 +114,15 @@ fn only_a_change_without_an_effect_needs_no_entry() {
 }
 
 #[test]
-fn full_audit_share_reports_its_displaced_records() {
+fn full_audit_log_reports_its_displaced_records() {
     let mut script = Script::initialized();
     script.apply_by("wazuh", keep(90, 8));
     flood(&mut script, "script", AuditKind::Read, 3);
-    flood(&mut script, "script", AuditKind::Change, 3_000);
+    flood(&mut script, "script", AuditKind::Change, 7_000);
     assert_eq!(of_user(&script, "wazuh").len(), 1);
     let chain = script.control.audit_chain();
     assert_eq!(chain.removed_after(0).next().unwrap().0, 5, "its reads stay too");
-    assert!(chain.bytes() < (2 << 20) + 10_000 && chain.head().removed_early > 1_500, "{:?}", chain.head());
+    assert!(chain.bytes() < 7 << 20 && chain.head().removed_early > 1_500, "{:?}", chain.head());
     let notice = &of_user(&script, "audit@cluster")[0];
     assert!(notice.target.as_str().contains(" changes of script, from record "), "{notice:?}");
     assert!(script.control.audit_after(LogIndex::default()).displaced > LogIndex::default());

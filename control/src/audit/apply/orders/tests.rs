@@ -60,12 +60,12 @@ fn ends_of_one_user_displace_none_of_another() {
     let mut script = cluster(FeatureLevel::NEWEST);
     script.apply(Change::Audit(AuditChange::Keep(AuditRetention { days: 90, mebibytes: 8 })));
     let (agent, _) = script.connected(1);
-    for user in ["ops"].into_iter().chain(["busy"; 3_000]) {
+    for user in ["ops"].into_iter().chain(["busy"; 10_000]) {
         let command = restart(&mut script, user, agent);
         script.control_rollout(command, RolloutAction::Cancel);
     }
     let chain = script.control.audit_chain();
-    assert!(chain.head().removed_early > 0);
+    assert!(chain.head().removed_early > 0, "{} bytes", chain.bytes());
     assert_eq!(ends(&script)[0].facts().unwrap().order.as_ref().unwrap().user, "ops".parse().ok());
     assert!(chain.after(0).all(|record| chain.at(record.index).any(|found| found == record)), "also beside gaps");
 }
