@@ -121,6 +121,8 @@ impl Runner<'_> {
         let owner = Attributes::read(&self.machine.config()?.node.data_dir)?;
         let mut command = machine::muster()?;
         command.args(["snapshot", "salvage", "-", "--unencrypted", "--config"]).arg(self.machine.file(CONFIG));
+        // The process inherits the lock, so that the repeat of a killed command waits until the log is free.
+        command.stdin(self.machine.log.try_clone()?);
         let output = command.env_clear().current_dir("/").uid(owner.user).gid(owner.group).output()?;
         ensure!(output.status.success(), "{}", without_prefix(String::from_utf8_lossy(&output.stderr).trim()));
         let saved = SavedState::read(&output.stdout[..])?;
