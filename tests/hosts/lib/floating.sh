@@ -32,9 +32,9 @@ has_line() { # agent, line; or a later one
 }
 has_lost() { # agent, first line, last line, most
     local lost
-    lost=$(($3 - $2 + 1 - $(alerts | awk -v agent="$1" -v first="$2" -v last="$3" '$1 == agent && $2 >= first && $2 <= last' | sort -u | wc -l)))
-    echo "agent $1 lost $lost of $(($3 - $2 + 1)) lines"
-    [ "$lost" -le "$4" ]
+    mapfile -t lost < <(seq "$2" "$3" | grep -vxFf <(alerts | awk -v agent="$1" '$1 == agent { print $2 }'))
+    echo "agent $1 lost ${#lost[@]} of the lines $2 to $3: ${lost[*]:0:10}"
+    [ "${#lost[@]}" -le "$4" ]
 }
 expect_losses() { # first line, most over TCP, most over UDP
     local last agent most=("$@")
