@@ -32,6 +32,7 @@ impl Record {
                 head.clock_jumps.iter_mut().for_each(|jumps| jumps.rewind(now));
             }
             Self::Security(head) => {
+                now.cap(head.log_mark.as_mut().map(|mark| &mut mark.at));
                 now.cap(
                     [&mut head.revoked_at, &mut head.run_as_revoked_at, &mut head.removed_until].into_iter().flatten(),
                 );
